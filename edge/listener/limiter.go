@@ -74,6 +74,9 @@ func (l *limited) Accept() (net.Conn, error) {
 	}
 	c := &Conn{Conn: nc, limiter: l.limiter, host: hostOf(nc.RemoteAddr()), since: time.Now(), gone: make(chan struct{})}
 	c.secured.Store(!l.secure)
+	if proxied, ok := nc.(interface{ IsBalancersOwn() bool }); ok {
+		c.urgent = proxied.IsBalancersOwn()
+	}
 	if !l.limiter.enter(c, l.closed) {
 		nc.Close()
 		return nil, net.ErrClosed
@@ -170,6 +173,9 @@ type Conn struct {
 	host    string
 	since   time.Time
 	read    int // bytes of the handshake
+	// urgent marks a load balancer's health check, which does not wait for a processor. Behind the handshakes of a fleet
+	// that reconnects it would time out, and the balancer would disconnect the whole fleet again.
+	urgent bool
 
 	secured, working atomic.Bool
 	until            atomic.Pointer[time.Time] // of the read deadline
@@ -195,7 +201,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	if c.read += n; c.read > handshakeBytesMax {
 		return 0, errHandshakeBytes
 	}
-	if n > 0 {
+	if n > 0 && !c.urgent {
 		if busy := c.work(); busy != nil {
 			return 0, busy
 		}

@@ -11,10 +11,13 @@ import (
 	"io"
 	"math/big"
 	"net"
+	"os"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"sluice/edge/internal/proxy"
 )
 
 // from is a connection that comes from an address.
@@ -209,3 +212,38 @@ func TestHandshakesAreBounded(t *testing.T) {
 	}
 	c.Close()
 }
+
+// A balancer disconnects all devices if its check is late, and they then cause the next queue of handshakes.
+func TestHealthCheckDoesNotWaitForOtherHandshakes(t *testing.T) {
+	for range cap(handshakes) {
+		handshakes <- struct{}{}
+		defer func() { <-handshakes }()
+	}
+	const v2 = "\r\n\r\n\x00\r\nQUIT\n"
+	for header, want := range map[string]error{
+		v2 + "\x20\x00\x00\x00":                        nil, // LOCAL
+		"PROXY TCP4 192.0.2.7 192.0.2.1 4000 8883\r\n": os.ErrDeadlineExceeded,
+	} {
+		in := incoming{make(chan net.Conn, 1), make(chan struct{})}
+		balancers := proxy.New(proxy.Config{From: []string{"10.0.0.5"}}, nil)
+		l := NewLimiter(1, func(net.Addr) {}).Listener(balancers.Require(in), true)
+		client, server := net.Pipe()
+		in.conns <- from{withoutDeadline{server}, "10.0.0.5"}
+		go func() { _, _ = io.WriteString(client, header+"hello") }()
+		c, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = c.SetReadDeadline(time.Now()) // so a wait for a processor fails at once
+		if _, err := c.Read(make([]byte, 5)); !errors.Is(err, want) {
+			t.Errorf("after %q, a read returns %v, want %v", header, err, want)
+		}
+		if err := errors.Join(c.Close(), l.Close()); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+type withoutDeadline struct{ net.Conn }
+
+func (withoutDeadline) SetReadDeadline(time.Time) error { return nil }

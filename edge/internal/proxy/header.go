@@ -30,7 +30,8 @@ func readHeader(r io.Reader) (client net.Addr, read []byte, err error) {
 		if err != nil {
 			return nil, read, err
 		}
-		if need, err = missingBytes(read); err != nil {
+		need, err = missingBytes(read)
+		if err != nil {
 			return nil, read, err
 		}
 	}

@@ -194,6 +194,9 @@ func (c *conn) RemoteAddr() net.Addr {
 	return c.Conn.RemoteAddr()
 }
 
+// IsBalancersOwn reports whether the header named no client, as that of a health check does.
+func (c *conn) IsBalancersOwn() bool { return c.client == nil }
+
 // Read implements net.Conn.
 func (c *conn) Read(p []byte) (int, error) {
 	if len(c.unread) == 0 {
