@@ -137,6 +137,14 @@ func TestProxyHeaderComesFromBalancersOnly(t *testing.T) {
 		g.dialBehind(proxyHeader(n), g.Addrs().TCP, false).ends()
 		g.awaitRefusal("its address is not in proxyProtocol.from")
 	}
+	for n := range byte(3) {
+		g = startProxied(t, "192.0.2.200")
+		addr := []any{g.Addrs().TLS, g.Addrs().SecureWebSocket, g.SecureHTTPAddr()}[n]
+		if err := g.dialBehind(proxyHeader(n), addr, true).nc.(*tls.Conn).Handshake(); err == nil {
+			t.Errorf("%v accepts a header from any address", addr)
+		}
+		g.awaitRefusal("its address is not in proxyProtocol.from")
+	}
 
 	c := testConfig(t)
 	c.ProxyProtocol.From = []string{"127.0.0.1"}

@@ -66,6 +66,9 @@ func HandshakeHint(c *tls.Config, legacy bool) func(reason string) string {
 			return "the device rejected the gateway's certificate. Check the device's clock and trusted CA. " +
 				"Also check that mqtt.tls.cert covers the address that the device connects to"
 		}
+		if has("does not look like a TLS handshake") {
+			return "the client does not use TLS, or it uses the PROXY protocol, but its address is not in proxyProtocol.from"
+		}
 		algorithms := has("tls: no cipher suite") || has("tls: peer doesn't support")
 		var fixes []string
 		if !legacy && (algorithms || has("unsupported versions")) {
