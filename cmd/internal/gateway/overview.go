@@ -41,7 +41,7 @@ var started = time.Now()
 
 func newOverview(c Config, g *edge.Gateway, l *line, r *fleet.Remote) *overview {
 	return &overview{
-		name: c.EffectiveName(), id: c.identity(), version: c.Version, dataDir: c.DataDir, gateway: g,
+		name: c.EffectiveName(), id: c.reportID(), version: c.Version, dataDir: c.DataDir, gateway: g,
 		line: l, remote: r, machine: c.clock, term: c.term,
 	}
 }

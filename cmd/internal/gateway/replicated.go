@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"log/slog"
 	"net"
@@ -86,6 +87,15 @@ func (c *Config) serverName() string {
 		host, _ = os.Hostname()
 	}
 	return net.JoinHostPort(host, port)
+}
+
+// reportID distinguishes gateways of one name in their reports. A cluster has only one replicated gateway of a name, so
+// its id does not depend on its topic, which is a new one after a restore.
+func (c *Config) reportID() string {
+	if !c.Replicated {
+		return c.identity()
+	}
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(c.Name)))
 }
 
 // runReplicated is a standby and the active server in turns, until ctx ends.

@@ -138,6 +138,24 @@ func TestReplicatedGatewayHandsOverItsSessions(t *testing.T) {
 	}
 }
 
+// A restored cluster has the gateway's last report, but not its topic.
+func TestReplicatedGatewayKeepsItsIDWithANewTopic(t *testing.T) {
+	c := newReplicatedCore(t)
+	var keys []string
+	for range 2 {
+		server := c.startServer().nextRole()
+		report, err := gateway.Ask(c.ctx, strings.TrimPrefix(server.http, "http://"))
+		c.must(err)
+		keys = append(keys, report.Key())
+		server.stop()
+		_, err = kadm.NewClient(c.kafka).DeleteTopic(c.ctx, systopic.StateOf(report.Name))
+		c.must(err)
+	}
+	if keys[0] != keys[1] {
+		t.Errorf("the gateway is listed twice: %q", keys)
+	}
+}
+
 func TestReplicatedGatewaySharesAnEnrolmentBeforeItResponds(t *testing.T) {
 	c := newReplicatedCore(t)
 	token, key, value, err := device.NewFleetClaim(device.Claim{Left: 1, UntilMs: time.Now().Add(time.Hour).UnixMilli()})

@@ -302,10 +302,11 @@ func (f *file) Truncate(size int64) error {
 func (f *file) WriteAt(p []byte, at int64) (n int, err error) {
 	for n < len(p) {
 		c := change{op: opWrite, at: at + int64(n), data: p[n:min(len(p), n+pieceBytes)]}
-		if err := f.of.modify(func() error {
+		err := f.of.modify(func() error {
 			_, err := f.File.WriteAt(c.data, c.at)
 			return f.finishLocked(err, c)
-		}); err != nil {
+		})
+		if err != nil {
 			return n, err
 		}
 		n += len(c.data)

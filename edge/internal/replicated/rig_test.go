@@ -92,7 +92,8 @@ type host struct {
 	elected chan Term
 	stop    context.CancelFunc // makes it hand over
 	done    chan struct{}
-	err     error // valid after done
+	err     error           // valid after done
+	log     strings.Builder // likewise
 }
 
 func (r *rig) start(name string) *host {
@@ -101,7 +102,7 @@ func (r *rig) start(name string) *host {
 	h.Server = must(Open(Options{
 		FS: h.disk, DataDir: dataDir, Client: r.newClient(&h.cut), Topic: testTopic, Server: name,
 		IsLocal:       func(name string) bool { return strings.HasPrefix(name, "secret") },
-		SnapshotBytes: 64 << 10, Logger: slog.New(slog.DiscardHandler),
+		SnapshotBytes: 64 << 10, Logger: slog.New(slog.NewTextHandler(&h.log, nil)),
 	}))
 	go func() {
 		defer close(h.done)

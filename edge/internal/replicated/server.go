@@ -86,11 +86,12 @@ func Open(o Options) (*Server, error) {
 	}
 	s := &Server{o: o, lock: lock, topic: topic{client: o.Client, name: o.Topic}}
 	s.mu.standbys = map[string]time.Time{}
-	s.replica = replica{fs: o.FS, dir: filepath.Join(o.DataDir, Dir), onStandby: func(name string) {
+	s.replica = replica{fs: o.FS, dir: filepath.Join(o.DataDir, Dir)}
+	s.replica.onStandby = func(name string) {
 		if s.at.Loaded { // otherwise the report may be days old
 			s.sawStandby(name)
 		}
-	}}
+	}
 	return s, nil
 }
 
@@ -122,11 +123,13 @@ func (s *Server) Await(ctx context.Context) error {
 			return nil
 		case s.replica.vacant() || silence >= takeoverTimeout:
 			claim := header{kind: kindClaim, term: s.replica.last.term + 1, writer: s.writer}
-			if _, err = s.topic.append(ctx, claim.encode([]byte(s.o.Server))); err == nil {
+			err = s.announce(ctx, claim)
+			if err == nil {
 				delay = 0 // the log shows whether it has won
 			}
 		case time.Since(reported) >= reportInterval:
-			if _, err = s.topic.append(ctx, header{kind: kindStandby}.encode([]byte(s.o.Server))); err == nil {
+			err = s.announce(ctx, header{kind: kindStandby})
+			if err == nil {
 				reported = time.Now()
 			}
 		}
@@ -140,6 +143,12 @@ func (s *Server) Await(ctx context.Context) error {
 		}
 		wait.Sleep(ctx, delay)
 	}
+}
+
+// announce appends a record with this server's name.
+func (s *Server) announce(ctx context.Context, h header) error {
+	_, err := s.topic.append(ctx, h.encode([]byte(s.o.Server)))
+	return err
 }
 
 // rebuild discards the replica. That of an earlier term may have changes that were never committed.
@@ -182,12 +191,17 @@ func (s *Server) refresh(ctx context.Context) error {
 		r.err = fmt.Errorf("the topic %s has no complete snapshot, because records were deleted from it. If no server "+
 			"is active, delete the topic: the gateway then starts without its sessions and unsent messages", s.o.Topic)
 	}
-	if s.topic.id != s.at.TopicID {
-		if err := s.topic.checkReplicas(ctx); err != nil {
-			return err
-		}
-		s.topic.id = s.at.TopicID
+	if s.topic.id == s.at.TopicID {
+		return nil
 	}
+	if err := s.topic.checkReplicas(ctx); err != nil {
+		return err
+	}
+	if s.topic.id != [16]byte{} {
+		s.o.Logger.Error("the gateway's topic was deleted, or the cluster was restored; "+
+			"its earlier sessions, retained messages and unsent messages are lost", "topic", s.o.Topic)
+	}
+	s.topic.id = s.at.TopicID
 	return nil
 }
 

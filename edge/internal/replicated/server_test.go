@@ -74,6 +74,7 @@ func TestReplacedServerCompletesNoSync(t *testing.T) {
 	}
 }
 
+// thingsboard/tbmq#181: service resumed long after a server was killed.
 func TestTimesOfHandoverAndFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
@@ -267,6 +268,10 @@ func TestRecreatedTopicEndsTheTerm(t *testing.T) {
 			t.Errorf("ids %s and %s: %v", first.ID, second.ID, err)
 		}
 		expect(t, second, map[string]string{})
+		b.end()
+		if n := strings.Count(b.log.String(), "unsent messages are lost"); n != 1 {
+			t.Errorf("the loss is logged %d times:\n%s", n, &b.log)
+		}
 	})
 }
 

@@ -72,22 +72,8 @@ func (f *files) size() (total int64) {
 // It first lists all names and sizes at one instant, so a reader that begins there can apply every later change. The
 // contents follow as ordinary writes of the bytes that the files have at that moment.
 func (f *files) snapshot() (offset int64, err error) {
-	var entries []entry
-	if err := f.modify(func() (err error) {
-		entries, err = f.walkLocked(".")
-		if err != nil {
-			return f.failLocked(fmt.Errorf("list the replica: %w", err))
-		}
-		f.beginFrameLocked(kindSnapshot)
-		for _, e := range entries {
-			if e.node == nil {
-				f.queueLocked(change{op: opMkdir, name: e.name})
-			} else {
-				f.queueLocked(change{op: opResize, name: e.name, at: e.size})
-			}
-		}
-		return nil
-	}); err != nil {
+	entries, err := f.beginSnapshot()
+	if err != nil {
 		return 0, err
 	}
 	piece := make([]byte, pieceBytes)
@@ -105,6 +91,28 @@ func (f *files) snapshot() (offset int64, err error) {
 		return err
 	})
 	return offset, err
+}
+
+// beginSnapshot queues the names and sizes of all files, and returns them.
+func (f *files) beginSnapshot() ([]entry, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.err != nil {
+		return nil, f.mu.err
+	}
+	entries, err := f.walkLocked(".")
+	if err != nil {
+		return nil, f.failLocked(fmt.Errorf("list the replica: %w", err))
+	}
+	f.beginFrameLocked(kindSnapshot)
+	for _, e := range entries {
+		if e.node == nil {
+			f.queueLocked(change{op: opMkdir, name: e.name})
+		} else {
+			f.queueLocked(change{op: opResize, name: e.name, at: e.size})
+		}
+	}
+	return entries, nil
 }
 
 // copyLocked writes one piece of a file again. It waits for the commit, so that a sync has at most one piece before it.
