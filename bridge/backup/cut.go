@@ -23,6 +23,7 @@ type cut struct {
 	topics []Topic
 	groups []Group
 	taken  time.Time
+	states []string // the topics of replicated gateways, which are omitted
 
 	problems     []string // what could not be read
 	unavailable  bool     // a problem may end with an election

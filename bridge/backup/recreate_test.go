@@ -38,3 +38,14 @@ func TestTopicRecreatedDuringBackup(t *testing.T) {
 		t.Errorf("the topic has %v", got)
 	}
 }
+
+func TestBackupNamesTheStateOfReplicatedGatewaysAsExcluded(t *testing.T) {
+	t.Parallel()
+	from := startFake(t, "old")
+	from.create("t", 1)
+	from.create("sluice.gateway-state.dc", 1)
+	s, _ := from.save(newVault(t), 1)
+	if excluded := s.Excluded.String(); len(s.Topics) != 1 || excluded != "topic sluice.gateway-state.dc" {
+		t.Errorf("the backup has %d topics, and excludes %q", len(s.Topics), excluded)
+	}
+}

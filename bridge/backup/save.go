@@ -192,6 +192,7 @@ func (r *run) copyCut(ctx context.Context, s *State) error {
 			c.fail("topics %s were compacted faster than they were copied: raise their min.compaction.lag.ms",
 				abbreviate(compacted))
 		}
+		s.Excluded.Topics = slices.Concat(r.Exclude.Topics, c.states)
 		slices.Sort(c.problems)
 		s.Topics, s.Groups, s.Incomplete = c.topics, c.groups, append(s.Incomplete, slices.Compact(c.problems)...)
 		return nil

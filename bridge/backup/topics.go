@@ -70,6 +70,8 @@ func (r *run) readTopics(ctx context.Context, c *cut) ([]Topic, error) {
 	var out []Topic
 	for _, t := range found.Topics.Sorted() {
 		switch {
+		case systopic.IsState(t.Topic):
+			c.states = append(c.states, t.Topic)
 		case t.IsInternal || r.Exclude.topic(t.Topic):
 		case len(t.Partitions) == 0:
 			c.failed("topic "+t.Topic, cmp.Or(t.Err, errNoPartition))

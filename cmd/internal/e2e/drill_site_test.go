@@ -287,7 +287,8 @@ func (s *wholeSite) shown() map[string]string {
 }
 
 func (s *wholeSite) backUp() {
-	if out := s.nightlyBackup(); !regexp.MustCompile(`; complete, with .* of history`).MatchString(out) {
+	complete := regexp.MustCompile(`; complete \(excludes topic sluice.gateway-state.dc\), with .* of history`)
+	if out := s.nightlyBackup(); !complete.MatchString(out) {
 		s.Fatalf("the default backup prints %s", out)
 	}
 	s.follow("gateway-backup.md", "sluice-edge backup -c edge.yaml /mnt/backup/pump-7 --keep 7")
