@@ -26,6 +26,9 @@ type Machine struct {
 	// Dial connects to the cluster through a proxy; nil for direct connections.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
+	// Standby is the setting of the only address on which the standby of a replicated gateway listens.
+	Standby string
+
 	// UnknownCertificates is set if TLS is in use, but no configuration file names the server certificates.
 	UnknownCertificates bool
 }

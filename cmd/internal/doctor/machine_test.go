@@ -212,6 +212,18 @@ func TestJudgePorts(t *testing.T) {
 	}
 }
 
+func TestPortsOfAStandby(t *testing.T) {
+	us := Process{7, "sluice"}
+	mqtt, http := Address{"mqtt.listen", ":1883"}, Address{"http.listen", ":8080"}
+	for want, ports := range map[string][]port{
+		"ok: sluice (process 7) holds :8080 (http.listen)": {{mqtt, nil, Process{}}, {http, syscall.EADDRINUSE, us}},
+		"warning: sluice (process 7) holds :1883 (mqtt.listen), but not :8080 (http.listen): that process uses a " +
+			"different configuration": {{mqtt, syscall.EADDRINUSE, us}, {http, nil, Process{}}},
+	} {
+		judged(t, want, judgePorts(withoutUnusedOnStandby(ports, "http.listen"), false), want)
+	}
+}
+
 // Whoever listens is found, on the address itself and on all addresses.
 func TestPortsNameTheProcess(t *testing.T) {
 	for _, listen := range []string{"127.0.0.1:0", ":0"} {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -20,12 +21,22 @@ func Ports(m *Machine) Check {
 				ports = append(ports, lookAtPort(ctx, a))
 			}
 		}
+		ports = withoutUnusedOnStandby(ports, m.Standby)
 		answers := false
 		for _, p := range ports {
 			answers = answers || p.held() && p.holder.PID == 0 && m.Answers(ctx)
 		}
 		return judgePorts(ports, answers)
 	}}
+}
+
+// withoutUnusedOnStandby returns only the port of a standby, if that is held and all others are free.
+func withoutUnusedOnStandby(ports []port, standby string) []port {
+	taken := slices.DeleteFunc(slices.Clone(ports), func(p port) bool { return p.err == nil })
+	if len(taken) == 1 && taken[0].Setting == standby {
+		return taken
+	}
+	return ports
 }
 
 // port is what was seen of an address.

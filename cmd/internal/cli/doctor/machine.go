@@ -72,6 +72,9 @@ func gatewayMachine(config gateway.Config) *doctor.Machine {
 	const otherFiles = 1024 // the buffer, the sessions and the uplink
 	m := &doctor.Machine{FS: vfs.OS, Data: config.DataDir, ReserveBytes: max(config.Buffer.ReserveBytes, 1),
 		Files: uint64(config.MQTT.MaxConnections) + otherFiles, Dial: config.Uplink.Proxy.Over(nil)}
+	if config.Replicated {
+		m.Standby = "http.listen"
+	}
 	for _, a := range []doctor.Address{
 		{Setting: "mqtt.listen", Addr: config.MQTT.Listen}, {Setting: "mqtt.tls.listen", Addr: config.MQTT.TLS.Listen},
 		{Setting: "mqtt.webSocket.listen", Addr: config.MQTT.WebSocket.Listen}, {Setting: "http.listen", Addr: config.HTTP.Listen},
