@@ -39,7 +39,8 @@ func (r *kafkaRig) must(err error) {
 }
 
 func (r *kafkaRig) client(_ context.Context, options ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(options, kgo.SeedBrokers(r.brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	return kgo.NewClient(append(options, kgo.SeedBrokers(r.brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchMaxBytes(32<<20))...)
 }
 
 func (r *kafkaRig) admin(do func(*kadm.Client, *kgo.Client) error) {
@@ -145,10 +146,11 @@ func TestKafkaSourceCountsWhatItSkips(t *testing.T) {
 		}}
 	}
 	old := &kgo.Record{Key: []byte("north"), Timestamp: time.Now().Add(-2 * time.Hour)}
-	r.produce(kgo.StringRecord("no key"), kgo.KeyStringRecord("#", ""), kgo.KeyStringRecord("\xff", ""), old, from("gw"),
-		from("other"))
+	huge := &kgo.Record{Key: []byte("north"), Value: make([]byte, 16<<20+1)} // it compresses to less than 1 MB
+	r.produce(kgo.StringRecord("no key"), kgo.KeyStringRecord("#", ""), kgo.KeyStringRecord("\xff", ""), huge, old,
+		from("gw"), from("other"))
 	d.gets("tariffs/north", "other")
-	r.awaitMetric("invalid_records_total", 3)
+	r.awaitMetric("invalid_records_total", 4)
 	r.awaitMetric("expired_records_total", 1)
 	r.awaitMetric("own_records_total", 1)
 }

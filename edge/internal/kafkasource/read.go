@@ -31,6 +31,9 @@ const (
 	fetchBytes = 1 << 20
 	retryMin   = 250 * time.Millisecond
 	retryMax   = 15 * time.Second
+	// valueBytesMax is a quarter of a subscriber's default queue. A topic's own limit applies only after compression.
+	// Limit: Size of a record's value that a Kafka source publishes.
+	valueBytesMax = 16 << 20
 	// warnEvery limits the log lines about invalid records.
 	warnEvery = time.Minute
 )
@@ -88,7 +91,8 @@ func (r *reader) OnBrokerConnect(kgo.BrokerMetadata, time.Duration, net.Conn, er
 }
 
 func (r *reader) read(ctx context.Context) (err error) {
-	if r.probe, err = r.o.Connect(ctx); err != nil {
+	r.probe, err = r.o.Connect(ctx)
+	if err != nil {
 		return err
 	}
 	defer r.probe.Close()
@@ -208,6 +212,9 @@ func (r *reader) publish(ctx context.Context, records []*kgo.Record) error {
 // message converts a record, or counts why it is skipped.
 func (r *reader) message(record *kgo.Record) (m ingest.Input, ok bool) {
 	topic, err := r.config.mqttTopic(record)
+	if len(record.Value) > valueBytesMax {
+		err = fmt.Errorf("the value has %d bytes: at most %d are allowed", len(record.Value), valueBytesMax)
+	}
 	if err != nil {
 		r.skipInvalid(record, err)
 		return m, false
@@ -238,7 +245,7 @@ func (r *reader) skipInvalid(record *kgo.Record, err error) {
 	r.mu.Unlock()
 	if r.warned.IsZero() || time.Since(r.warned) >= warnEvery {
 		r.warned = time.Now()
-		r.logger.Warn("a Kafka source skipped a record that gives no valid MQTT topic",
+		r.logger.Warn("a Kafka source skipped a record that it cannot publish",
 			"partition", record.Partition, "offset", record.Offset, "error", err)
 	}
 }
