@@ -85,6 +85,39 @@ func TestSharedSubscriptionsSurvivePowerCuts(t *testing.T) {
 	g.expectSessions("a offline [$share/workers/jobs] 0 0; b online [$share/workers/jobs] 0 0")
 }
 
+// emqx/emqx#1667, vernemq/vernemq#1051: the devices of a lost server stayed "online", because no will was published.
+func TestWillsOfALostServerArePublishedUnlessTheirClientsReturn(t *testing.T) {
+	t.Parallel()
+	mem := vfs.NewMem()
+	g := startGateway(t, mem, testConfig(t))
+	g.connect(4, hello{id: "gone", clean: true, will: "gone"})
+	g.connect(4, hello{id: "back", clean: true, will: "back"})
+	g, mem = g.cutPower(mem, nil)
+	g, _ = g.cutPower(mem, nil) // the successor is lost too
+	g.connect(4, hello{id: "back", clean: true})
+	g.endSession("gone")
+	same(t, g.wills(), "gone")
+}
+
+// nats-io/nats-server#8414: a message that was released on a later connection lost its QoS and its retain flag.
+func TestQoS2ReleasedAfterAPowerCutIsRetained(t *testing.T) {
+	t.Parallel()
+	mem := vfs.NewMem()
+	g := startGateway(t, mem, testConfig(t))
+	d, _ := g.connect(4, hello{id: "sender"})
+	d.publish(publish{topic: "state", payload: "on", qos: 2, id: 7, retain: true})
+	d.acked(pubrec, 7)
+	g, _ = g.cutPower(mem, nil)
+	d, _ = g.connect(4, hello{id: "sender"})
+	d.release(7)
+	d.subscribe("state", 2)
+	first, body := d.next()
+	if _, payload := splitPublish(body); first != 0x35 || payload != "on" {
+		t.Errorf("got %x % x, want the retained message with QoS 2", first, body)
+	}
+	same(t, storedValues(g.stored()), "on")
+}
+
 // nats-io/nats-server#3116 and #6191: simultaneous CONNECTs and SUBSCRIBEs timed out.
 // emqx/emqx#15488: the work for a message grew with the number of sessions.
 func TestThousandsOfSessionsShareTheirCommits(t *testing.T) {
