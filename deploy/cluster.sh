@@ -61,14 +61,14 @@ write_replicated() {
   write_start balancer "$haproxy" -db -f "$data/balancer.cfg"
 }
 
-get_ok() {  # HOST:PORT PATH: does it answer 200?
+# A subshell, because SIGPIPE ends it if the peer closes the connection, as a balancer without a ready server does.
+get_ok() (  # HOST:PORT PATH: does it answer 200?
   local status=
   exec 3<>"/dev/tcp/${1%:*}/${1#*:}" || return 1
   printf 'GET %s HTTP/1.0\r\nHost: %s\r\n\r\n' "$2" "$1" >&3
   read -r -t 5 status <&3 || true
-  exec 3>&-
   [[ $status == *' 200 '* ]]
-} 2>/dev/null
+) 2>/dev/null
 
 wait_ready() {  # NAME HOST:PORT [PATH]
   local deadline=$((SECONDS + ready_within_s))
