@@ -56,6 +56,7 @@ type produce struct {
 	asked   int64                // bytes that the disks were asked for
 	waited  time.Duration        // for room in the logs, and for the coordinator of its transaction
 
+	occasional  bool // its entries may wait for a shared commit
 	misdirected []misdirected
 	validator   *schemaValidator // nil until a topic requires a schema
 
@@ -100,6 +101,7 @@ func (b *Broker) handleProduce(ctx context.Context, r *kafka.Request) kafka.Repl
 	}
 	defer func() { b.ctl.Admitted(p.asked) }()
 	defer func() { p.within.proposed(b) }() // also after a panic: its markers would wait for ever
+	p.occasional = producesOccasionally(r.Conn) && p.req.TransactionID == nil
 	p.joinTransaction()
 	p.collect()
 	p.proposeAll()
@@ -237,7 +239,11 @@ func (p *produce) propose(e *shardEntry) {
 	}
 	p.b.metrics.producedBatch.Add(len(e.items))
 	entry, began := e.encode(p.image.Level()), time.Now()
-	future := e.group.ProposeFor(p.ctx, shard.Flow(p.conn.ID), entry)
+	propose := e.group.ProposeFor
+	if p.occasional {
+		propose = e.group.ProposeOccasional
+	}
+	future := propose(p.ctx, shard.Flow(p.conn.ID), entry)
 	p.waited += time.Since(began)
 	p.waits = append(p.waits, produceWait{future: future, slots: e.slots})
 	*e = shardEntry{group: e.group}

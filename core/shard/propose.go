@@ -21,6 +21,7 @@ type proposals struct {
 	oldest atomic.Int64
 	// submitted counts the entries that the library has been given, or is about to be given, and that have no result yet.
 	submitted atomic.Int64
+	gathering gathering
 
 	mu     sync.Mutex
 	empty  sync.Cond // nothing is in flight any more
@@ -80,6 +81,13 @@ func (g *Group) Propose(entry []byte) Future {
 //
 // The Future of a flow other than FlowNone succeeds only when a majority of complete voters has the entry.
 func (g *Group) ProposeFor(ctx context.Context, flow Flow, entry []byte) Future {
+	return g.propose(ctx, flow, entry, g.submit)
+}
+
+// A submitter passes an admitted entry to the library through call.
+type submitter func(ctx context.Context, held room, call func(*raft.Raft) raft.Future) *proposal
+
+func (g *Group) propose(ctx context.Context, flow Flow, entry []byte, submit submitter) Future {
 	if len(entry) > MaxEntryBytes {
 		return refused{fmt.Errorf("propose %d bytes to shard %d: %w", len(entry), g.id, ErrTooLarge)}
 	}
@@ -95,7 +103,7 @@ func (g *Group) ProposeFor(ctx context.Context, flow Flow, entry []byte) Future 
 	if err != nil {
 		return refused{err}
 	}
-	p := g.submit(ctx, held, func(r *raft.Raft) raft.Future { return r.Apply(entry, 0) })
+	p := submit(ctx, held, func(r *raft.Raft) raft.Future { return r.Apply(entry, 0) })
 	if flow != FlowNone {
 		return heldProposal{p}
 	}
@@ -146,11 +154,14 @@ func (q *proposals) giveUp(ctx context.Context, w *waiter) error {
 	return fmt.Errorf("%w: cancelled while waiting for space in the proposal queue: %w", ErrNotLeader, ctx.Err())
 }
 
-// follow makes a Future of one of the library's, which can only be waited for without a context.
-func (q *proposals) follow(f raft.Future, held room) *proposal {
-	p := &proposal{g: q.g, f: f, room: held, began: time.Now(), done: make(chan struct{})}
+func (q *proposals) newProposal(held room) *proposal {
+	return &proposal{g: q.g, room: held, done: make(chan struct{})}
+}
+
+// follow gives a proposal the result of a future of the library's, which can only be waited for without a context.
+func (q *proposals) follow(p *proposal, f raft.Future) {
+	p.f, p.began = f, time.Now()
 	q.pending <- p // has room for all that acquire admits
-	return p
 }
 
 // run answers the proposals, in the order in which the library answers them, until the queue is

@@ -145,10 +145,19 @@ func (g *Group) HandsOver() bool {
 	return t != nil && time.Now().Before(t.until)
 }
 
-// submit passes an entry to the library through call, after any transfer has ended. The entry is counted before the
-// transfer is checked, so either it sees the transfer or the transfer sees it. If ctx ends, the entry stops waiting
-// and is submitted: dropping it could let a later entry of the same caller overtake it.
+// submit passes an entry to the library through call, after any transfer has ended and behind the gathered entries.
 func (g *Group) submit(ctx context.Context, held room, call func(*raft.Raft) raft.Future) *proposal {
+	g.awaitTransfer(ctx)
+	g.queue.release()
+	p := g.queue.newProposal(held)
+	g.queue.follow(p, g.cur.Load().call(call))
+	return p
+}
+
+// awaitTransfer counts an entry as submitted, once any transfer has ended. The entry is counted before the transfer is
+// checked, so either it sees the transfer or the transfer sees it. If ctx ends, the entry stops waiting and is
+// submitted: dropping it could let a later entry of the same caller overtake it.
+func (g *Group) awaitTransfer(ctx context.Context) {
 	q := g.queue
 	q.submitted.Add(1)
 	if t := g.transfer.Load(); t.holdsProposals() {
@@ -160,7 +169,6 @@ func (g *Group) submit(ctx context.Context, held room, call func(*raft.Raft) raf
 		}
 		q.submitted.Add(1)
 	}
-	return q.follow(g.cur.Load().call(call), held)
 }
 
 func barrierEntry(r *raft.Raft) raft.Future { return r.Barrier(0) }

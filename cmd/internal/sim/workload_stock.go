@@ -18,6 +18,9 @@ func init() {
 	register("idempotent", 0.3, stock("idempotent", func(w *world, c *loads.Config) {
 		c.Writers, c.Readers, c.NoWatcher = 1+w.rand.IntN(2), 2, false
 	}))
+	register("occasional", 0.1, stock("occasional", func(w *world, c *loads.Config) {
+		c.Writers, c.Partitions, c.Rate = 16, 1, 32 // they write at the same moments, so some wait for a shared commit
+	}))
 	register("classic-group", 0.15, stock("classic", func(w *world, c *loads.Config) { c.Members = 1 + w.rand.IntN(3) }))
 	register("consumer-group", 0.15, stock("consumer", func(w *world, c *loads.Config) {
 		c.Members, c.Options = 1+w.rand.IntN(3), append(c.Options, kgo.ServerSideBalancer())
