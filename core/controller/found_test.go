@@ -212,6 +212,23 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 	}
 }
 
+// A disk is replaced twice in a row. The request of the first new directory still waits when the second is fenced.
+func TestWaitingJoinDoesNotReplaceALaterDirectory(t *testing.T) {
+	all := trio(t)
+	later := all[1].Server()
+	all[1].stop()
+	all[0].eventually("node 2 to be gone", func() bool { n, _ := all[0].Image().Node(2); return n.Fenced })
+	node, _ := all[0].Image().Node(2)
+	node.Incarnation = "first-new"
+	request := &registerRequest{Node: node, Level: all[0].level, Replace: true, Owner: "original"}
+	if res, err := all[0].Submit(t.Context(), request); err != nil || res.Err == nil || res.Err.Code != notFreeYet {
+		t.Errorf("got %v and %v, want a rejection that is retried", res.Err, err)
+	}
+	if n, _ := all[0].Image().Node(2); n.Server() != later {
+		t.Errorf("node 2 is %v, want %v", n.Server(), later)
+	}
+}
+
 // TestIDOfASilentNodeIsKept: a spare node that was started with the configuration of another one does not take its place while that one restarts.
 func TestIDOfASilentNodeIsKept(t *testing.T) {
 	all := trio(t)

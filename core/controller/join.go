@@ -187,9 +187,11 @@ func (c *Controller) acceptJoin(ctx context.Context, _ meta.NodeID, q *joinReque
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout-time.Second) // so that the node hears why
 	defer cancel()
 	deadline := time.Now().Add(takeOverWait)
+	owner, known := c.Image().Node(n.ID)
+	request := &registerRequest{Node: n, Level: q.Level, Replace: q.Replace && known, Owner: owner.Incarnation}
 	for {
 		changed := c.Changed()
-		res, err := c.Submit(ctx, &registerRequest{Node: n, Level: q.Level, Replace: q.Replace})
+		res, err := c.Submit(ctx, request)
 		switch {
 		case err != nil:
 			return nil, err

@@ -30,6 +30,9 @@ type registerRequest struct {
 	Returns bool `cbor:"4,keyasint,omitempty"`
 	// Process is the one that asks, as in whoMessage.
 	Process string `cbor:"5,keyasint,omitempty"`
+	// Owner is the directory that had the id when a join arrived. The request may wait for seconds and outlive its
+	// node, so it replaces no other. Earlier releases ignore it.
+	Owner string `cbor:"6,keyasint,omitempty"`
 }
 
 // moveAnswer is what a node hears that has moved to another address.
@@ -251,6 +254,10 @@ func (l *lead) ownerWaits(q *registerRequest) *kcode.Refusal {
 			"This data directory is obsolete: node id %d now belongs to another data directory (unique id %s). "+
 				"To rejoin, start the node with an empty directory",
 			owner.ID, owner.Incarnation)
+	}
+	if q.Owner != "" && q.Owner != owner.Incarnation { // a node that lives asks again
+		return kcode.Refuse(notFreeYet, "Another data directory (unique id %s) has taken node id %d meanwhile",
+			owner.Incarnation, owner.ID)
 	}
 	if !owner.Fenced || q.Replace || l.silent(owner.Server()) >= idFreeAfter {
 		return nil
