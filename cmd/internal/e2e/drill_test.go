@@ -87,7 +87,7 @@ func TestDisasterDrillWithPostgres(t *testing.T) {
 	d.awaitEachReadingOnce()
 	wait(t, "the ledger is consistent", d.checkLedger)
 	d.checkReadingsTopic()
-	d.manual("sluice backup /mnt/backup/city-2 --profile new --keep 30")
+	d.manual("sluice backup /mnt/backup/city-2 --profile admin --keep 30")
 }
 
 // drill is a site from `sluice init --local`, with a database.
@@ -174,6 +174,7 @@ func (d *drill) manual(command string) {
 		d.Fatalf("docs/operate/restore.md lacks the command %q", command)
 	}
 	command = strings.NewReplacer("sluice ", "", "/mnt/backup/city", d.path("backup/data")).Replace(command)
+	command = strings.Replace(command, "--profile admin", "--profile new", 1) // the drill keeps its ports
 	if before, after, ok := strings.Cut(command, " --profile new"); ok {
 		d.Log(d.admin(before + after))
 	} else {
