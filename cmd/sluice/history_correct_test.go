@@ -64,3 +64,33 @@ func TestSwappedMeterIsCorrectedOnAllBridges(t *testing.T) {
 	awaitBody(t, m.url+days, `"values":[24.5,23,12]`)
 	awaitBody(t, first.url+"/api/v1/audit", "wrong flat", `\"action\":\"restart\"`)
 }
+
+func TestRestartOfAMeterThatBeginsAtZero(t *testing.T) {
+	m := startMeters(t)
+	// Each meter's values are hourly from 21:00, and the new one first reads 0 at 22:00.
+	swap := m.begin.Add(22 * time.Hour)
+	meters := []struct {
+		name   string
+		values []int
+		want   string
+	}{
+		{"counts", []int{500, 0, 1, 2}, "stays 3 kWh"},
+		{"counts-next-day", []int{500, 0, 0, 0, 1, 2}, "stays 1 kWh"},
+		{"still-zero", []int{500, 0, 0}, "stays 1 kWh"},
+	}
+	for _, meter := range meters {
+		var lines strings.Builder
+		for i, value := range append([]int{499}, meter.values...) {
+			fmt.Fprintf(&lines, `{"value": %d, "unit": "kWh", "time": %d}`+"\n", value, swap.Unix()+3600*int64(i-2))
+		}
+		ok(t, lines.String(), "produce", "mqtt", "--key", "new/"+meter.name+"/energy")
+	}
+	awaitBody(t, m.url+"/api/v1/export?select=new/still-zero&from=0&timezone=UTC", " 23:00:00,")
+	for _, meter := range meters {
+		r := m.history("correct", "restart", "new/"+meter.name, "energy", "--at", m.begin.Format(time.DateOnly),
+			"--reason", "why", "--timezone", "UTC")
+		if r.code != 0 || !has("restart at "+swap.Format(time.RFC3339), meter.want)(r.out) {
+			t.Errorf("%s gives %+v, want a restart at %s and %q", meter.name, r, swap, meter.want)
+		}
+	}
+}

@@ -22,7 +22,7 @@ const (
 	// totalDaysMax suits a meter that is read once a year.
 	// Limit: Days for which one correction sets the total.
 	totalDaysMax = 400
-	// stepDays is how far before a range the reading before a step is searched. Earlier, the stored days have it.
+	// stepDays is how far around a range the readings of a step are searched. Earlier, the stored days have them.
 	stepDays = 2
 )
 
@@ -205,7 +205,8 @@ func (d *draft) convert(unit string) error {
 	return nil
 }
 
-// restart takes a range to mean the largest step that ends in it.
+// restart takes a range to mean the largest step that ends in it. A zero may be false, so a step is measured between
+// the values around it. But a fall through zero ends at that zero, from which a new meter counts.
 func (d *draft) restart(ctx context.Context) error {
 	if d.To-d.From <= secondMs {
 		d.To = d.From + 1
@@ -213,19 +214,35 @@ func (d *draft) restart(ctx context.Context) error {
 	}
 	var at int64
 	var largest float64
-	last := map[string]payload.Reading{} // by id
+	offer := func(end int64, step float64) {
+		if end >= d.From && end < d.To && math.Abs(step) > largest {
+			at, largest = end, math.Abs(step)
+		}
+	}
+	last := map[string]payload.Reading{} // by id, without zeros
+	zeroAt := map[string]int64{}         // by id, the first zero after last that is not before the range
 	consider := func(r *payload.Reading) {
 		value, ok := r.Value.Float()
-		if !ok || r.IsBad() || value == 0 { // a zero may be false, and then counts for nothing
+		if !ok || r.IsBad() {
 			return
 		}
-		previous := last[r.DeviceID]
-		last[r.DeviceID] = *r
+		if value == 0 {
+			if r.Time >= d.From {
+				zeroAt[r.DeviceID] = cmp.Or(zeroAt[r.DeviceID], r.Time)
+			}
+			return
+		}
+		previous, end := last[r.DeviceID], r.Time
 		before, ok := previous.Value.Float()
 		before, _ = aggregate.Convert(before, previous.Unit, r.Unit)
-		if step := math.Abs(value - before); ok && r.Time >= d.From && step > largest {
-			at, largest = r.Time, step
+		if value < before {
+			end = cmp.Or(zeroAt[r.DeviceID], end)
 		}
+		if ok {
+			offer(end, value-before)
+		}
+		last[r.DeviceID] = *r
+		delete(zeroAt, r.DeviceID)
 	}
 	recent := max(d.From-stepDays*dayMs, d.view.Expired(archive.Readings))
 	for _, id := range d.Devices {
@@ -233,8 +250,14 @@ func (d *draft) restart(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := d.each(ctx, recent, d.To, consider); err != nil {
+	if err := d.each(ctx, recent, d.To+stepDays*dayMs, consider); err != nil {
 		return err
+	}
+	for _, id := range d.Devices { // a meter that still shows zero
+		before, _ := last[id].Value.Float()
+		if zeroAt[id] != 0 {
+			offer(zeroAt[id], before)
+		}
 	}
 	if at == 0 {
 		return invalid("%s does not change from %s to %s", d.Measure, d.format(d.From), d.format(d.To))
