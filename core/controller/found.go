@@ -188,12 +188,20 @@ func (c *Controller) foundTogether(ctx context.Context, others []neighbour) erro
 	}
 	for _, n := range others {
 		if n.Server != c.Server() && !slices.Equal(n.Founders, founders) {
-			return fmt.Errorf(
-				"%w: node %d at %s expects the nodes %s, but this node expects %s: use the same --join on all nodes",
-				errNotAllThere, n.Server.Node, n.addr, nodeList(n.Founders), nodeList(founders))
+			return n.disagreement(founders)
 		}
 	}
 	return c.found(ctx)
+}
+
+// disagreement explains why a neighbour does not count the same founders. In a normal start, it has not counted yet.
+func (n neighbour) disagreement(founders []meta.Server) error {
+	if len(n.Founders) == 0 {
+		return fmt.Errorf("%w: node %d at %s has not reached all nodes of its --join yet",
+			errNotAllThere, n.Server.Node, n.addr)
+	}
+	return fmt.Errorf("%w: node %d at %s expects %s, but this node expects %s: use the same --join on all nodes",
+		errNotAllThere, n.Server.Node, n.addr, nodeList(n.Founders), nodeList(founders))
 }
 
 // awaitFounders returns when all nodes that begin the cluster together are in it.
@@ -222,9 +230,6 @@ func (c *Controller) awaitFounders(ctx context.Context) {
 }
 
 func nodeList(servers []meta.Server) string {
-	if len(servers) == 0 {
-		return "none yet"
-	}
 	var ids []string
 	for _, s := range servers {
 		ids = append(ids, fmt.Sprint(s.Node))
