@@ -112,6 +112,9 @@ func (g *gatewayStub) presence() {
 	if !has("crane", "the gateway is silent")(out) || strings.Contains(out, "lamp") {
 		g.Error(out)
 	}
+	if listed := ok(g.T, "", "presence", "ls", "--state", "unknown"); listed != out {
+		g.Errorf("presence ls prints %q, want %q", listed, out)
+	}
 	g.fails(1, `no gateway has reported the device "lump"`, "presence lump")
 	g.fails(1, `the gateway "pier" does not report which devices are online`, "presence --gateway pier")
 	g.fails(2, `invalid --state "up"`, "presence --state up")

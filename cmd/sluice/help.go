@@ -94,3 +94,27 @@ func listConnectionFlagsOnce(root *cobra.Command) {
 		}
 	})
 }
+
+// rejectUnknownTopics makes `help` and `completion` fail on an unknown name, instead of printing help with exit code 0.
+// The root's output must be set, because the completion commands keep it.
+func rejectUnknownTopics(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+	for _, c := range root.Commands() {
+		switch c.Name() {
+		case "help":
+			c.Args = checkHelpTopic
+		case "completion":
+			c.Args = cli.Args(cobra.NoArgs)
+			c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() } // or else Args is not checked
+		}
+	}
+}
+
+func checkHelpTopic(help *cobra.Command, path []string) error {
+	c, rest, err := help.Root().Find(path)
+	if err == nil && len(rest) > 0 && c.HasSubCommands() {
+		return cli.UnknownCommand(c, rest[0])
+	}
+	return err
+}

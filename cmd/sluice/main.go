@@ -81,6 +81,7 @@ func run(ctx context.Context, args []string, s streams) int {
 	root.SetIn(s.in)
 	root.SetOut(s.out)
 	root.SetErr(s.err)
+	rejectUnknownTopics(root)
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return proc.ExitOK

@@ -9,7 +9,8 @@ import (
 
 // synonyms are the names that other programs give to the same action.
 var synonyms = [][]string{
-	{"list", "ls"}, {"delete", "remove", "rm"}, {"describe", "show"}, {"create", "add"}, {"alter", "edit"},
+	{"list", "ls"}, {"delete", "remove", "rm"}, {"describe", "show", "get", "info"}, {"create", "add"},
+	{"alter", "edit"}, {"check", "verify"},
 }
 
 // countable are the top-level commands that may be spelled in the singular and in the plural.

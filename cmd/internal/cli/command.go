@@ -23,15 +23,38 @@ func Parent(use, short string, children ...*cobra.Command) *cobra.Command {
 			_ = c.Help()
 			return Usage(c, errors.New("a command is required"))
 		}
-		err := fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath())
-		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
-			return hint.With(Usage(c, err), "did you mean "+strings.Join(near, " or ")+"?")
+		if args[0] == "help" {
+			return c.Help()
 		}
-		return Usage(c, err)
+		return UnknownCommand(c, args[0])
 	}
 	c.Args = cobra.ArbitraryArgs
 	c.AddCommand(children...)
 	return c
+}
+
+// suggestionsMax keeps a hint from listing every command that has a "list".
+const suggestionsMax = 5
+
+// UnknownCommand is the error for a name that is no subcommand of c. It suggests commands of that name one level
+// deeper, or else similar names.
+func UnknownCommand(c *cobra.Command, name string) error {
+	err := Usagef(c, "unknown command %q for %q", name, c.CommandPath())
+	var near []string
+	for _, child := range c.Commands() {
+		for _, deeper := range child.Commands() {
+			if deeper.Name() == name && deeper.IsAvailableCommand() {
+				near = append(near, child.Name()+" "+name)
+			}
+		}
+	}
+	if len(near) == 0 || len(near) > suggestionsMax {
+		near = c.SuggestionsFor(name)
+	}
+	if len(near) == 0 {
+		return err
+	}
+	return hint.With(err, "did you mean "+strings.Join(near, " or ")+"?")
 }
 
 // usageError is an invalid command line; the exit code is 2.
@@ -73,7 +96,7 @@ func IsUsage(err error) bool {
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(c *cobra.Command, list []string) error {
 		if err := check(c, list); err != nil {
-			return Usage(c, err)
+			return Usagef(c, "%w; usage: %s", err, c.UseLine())
 		}
 		return nil
 	}

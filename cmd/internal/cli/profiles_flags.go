@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -65,6 +66,16 @@ func addProfileFlag(c *cobra.Command) {
 	c.Flags().String("profile", "",
 		"name or file of the connection profile (saved addresses and credentials). Defaults to $SLUICE_PROFILE. "+
 			"If you give neither a profile nor an address, the current profile is used")
+	_ = c.RegisterFlagCompletionFunc("profile", CompleteProfile) // it fails only for an unknown or registered flag
+}
+
+// CompleteProfile offers the names of the user's profiles to the shell.
+func CompleteProfile(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	profiles, err := UserProfiles()
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	return slices.Sorted(maps.Keys(profiles.Profiles)), cobra.ShellCompDirectiveDefault
 }
 
 // ApplyProfile sets the connection flags that were not given from the selected profile, if the command uses the

@@ -113,7 +113,15 @@ func (o *backupRun) validate() error {
 	return o.exclude.Validate()
 }
 
+// verbs are the subcommands of other backup programs. As a location, one would leave the cluster's records and
+// credentials in a stray directory.
+var verbs = []string{"create", "help", "now", "restore", "run", "start", "status"}
+
 func (o *backupRun) run(c *cobra.Command, args []string) error {
+	if slices.Contains(verbs, args[0]) && isAbsentDirectory(args[0]) {
+		return cli.Usagef(c, "%q is no command: give the backup's location, or write ./%[1]s for a directory of "+
+			"that name", args[0])
+	}
 	if err := o.validate(); err != nil {
 		return cli.Usage(c, err)
 	}

@@ -30,6 +30,10 @@ func listCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if isAbsentDirectory(args[0]) {
+			return hint.With(fmt.Errorf("%s does not exist", args[0]),
+				"check the location, and that its file system is mounted")
+		}
 		found, err := backup.States(c.Context(), store)
 		if err != nil {
 			return backupHint(c, err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -155,10 +156,27 @@ func splitCommand() *cobra.Command {
 	edit := inventory.Edit{Action: inventory.ActionSplit}
 	c.Flags().StringVar(&edit.Gateway, "gateway", "", "make the readings from this gateway a device of their own")
 	c.Flags().StringVar(&edit.Sender, "sender", "", "make the readings of this user or client id a device of their own")
-	return editing(c, namesHelp, func(_ *cobra.Command, args []string, _ *inventory.Registry) ([]inventory.Edit, error) {
+	return editing(c, namesHelp, func(c *cobra.Command, args []string, r *inventory.Registry) ([]inventory.Edit, error) {
 		edit.Device = args[0]
+		d, err := r.Find(edit.Device)
+		if err == nil && separatesNothing(edit, d.Seen.Senders) { // the edit reports an unknown device
+			c.PrintErrf("note: %q matches none of the device's senders, %q (USER/CLIENT@GATEWAY); if that is a "+
+				"mistake, remove the new entry with `sluice device delete`\n", edit.Gateway+edit.Sender, d.Seen.Senders)
+		}
 		return []inventory.Edit{edit}, nil
 	})
+}
+
+// separatesNothing reports whether a split names a gateway or sender that the device does not have. That is allowed,
+// because the sender may be about to be installed.
+func separatesNothing(edit inventory.Edit, senders []inventory.Sender) bool {
+	matches := func(s inventory.Sender) bool {
+		if edit.Gateway != "" {
+			return s.Gateway == edit.Gateway
+		}
+		return s.User == edit.Sender || s.Client == edit.Sender
+	}
+	return edit.Gateway+edit.Sender != "" && !slices.ContainsFunc(senders, matches)
 }
 
 func importCommand() *cobra.Command {

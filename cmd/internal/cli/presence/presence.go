@@ -48,7 +48,7 @@ func Command() *cobra.Command {
 				_, _ = fmt.Fprintf(c.ErrOrStderr(), "note: skipped %d records in topic %s that are not presence records\n",
 					n, systopic.Presence)
 			}
-			if len(names) == 0 {
+			if len(names) == 0 || meansList(log, names, now) {
 				return printDevices(c, log.Devices(*gateway, *state, now))
 			}
 			found, err := find(ctx, client, log, names)
@@ -61,6 +61,12 @@ func Command() *cobra.Command {
 		})
 	}
 	return c
+}
+
+// meansList reports whether the arguments are the usual subcommand for a list, and not the name of a device.
+func meansList(log *admin.PresenceLog, names []string, now time.Time) bool {
+	_, isDevice := log.Device(names[0], now)
+	return len(names) == 1 && (names[0] == "list" || names[0] == "ls") && !isDevice
 }
 
 // checkReported keeps an empty list from looking like "no device is offline".

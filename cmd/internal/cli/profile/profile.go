@@ -76,6 +76,7 @@ func showCommand() *cobra.Command {
 		Use: "show [NAME]", Short: "Print a connection profile (by default the current one) as command-line flags",
 		Args: cli.Args(cobra.MaximumNArgs(1)),
 	}
+	c.ValidArgsFunction = cli.CompleteProfile
 	c.RunE = func(c *cobra.Command, args []string) error {
 		profiles, err := cli.UserProfiles()
 		if err != nil {
@@ -97,6 +98,7 @@ func showCommand() *cobra.Command {
 
 func useCommand() *cobra.Command {
 	c := &cobra.Command{Use: "use NAME", Short: "Set the current profile", Args: cli.Args(cobra.ExactArgs(1))}
+	c.ValidArgsFunction = cli.CompleteProfile
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return update(c, func(profiles *cli.Profiles) (string, error) {
 			_, err := profiles.Get(args[0])
@@ -109,6 +111,7 @@ func useCommand() *cobra.Command {
 
 func removeCommand() *cobra.Command {
 	c := &cobra.Command{Use: "remove NAME", Short: "Remove a profile", Args: cli.Args(cobra.ExactArgs(1))}
+	c.ValidArgsFunction = cli.CompleteProfile
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return update(c, func(profiles *cli.Profiles) (string, error) {
 			_, err := profiles.Get(args[0])
