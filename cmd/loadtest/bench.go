@@ -18,7 +18,7 @@ import (
 	"sluice/loadtest/bench"
 )
 
-// benchDuration keeps a whole benchmark near 25 minutes.
+// benchDuration keeps a whole benchmark near 30 minutes.
 const benchDuration = 5 * time.Second
 
 func benchCommand(o *common) *cobra.Command {

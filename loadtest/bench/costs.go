@@ -69,6 +69,9 @@ func (l *load) totals(ctx context.Context) (Values, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(l.to.brokers) == 0 {
+		return v, nil
+	}
 	stored, err := l.storedBytes(ctx)
 	if err != nil {
 		return nil, err

@@ -14,8 +14,8 @@ type published string
 // value returns a figure of a row for one system, or NaN if the tables do not have it.
 func (p published) value(name string, f figure, column int) float64 {
 	x := rows[slices.IndexFunc(rows, func(x row) bool { return x.name == name })]
-	cells := strings.Split(lineOf(string(p), x.label(f)), " | ")
-	cell := 1 + max(1, 2*column) // a ratio follows each system but the first
+	cells := strings.Split(strings.TrimSuffix(lineOf(string(p), x.label(f)), " |\n"), " | ")
+	cell := 2 + column // after the label
 	if cell >= len(cells) {
 		return math.NaN()
 	}
@@ -77,38 +77,28 @@ func (p published) headlines() string {
 
 // The assumptions behind the sizing table. The page explains them.
 const (
-	reportSeconds  = 60 // between two messages of a device
-	gatewayDevices = 10_000
-	headroom       = 2 // for bursts and backlogs
-	secondsPerDay  = 24 * 60 * 60
+	siteRate      = 10_000.0 / 60 // messages per second of a gateway whose 10,000 devices report once a minute
+	cityRate      = gatewayCount * gatewayRate
+	headroom      = 2 // for bursts and backlogs
+	secondsPerDay = 24 * 60 * 60
 )
 
 // WriteSizing computes the sizing table from the tables of page, and writes it between the markers of sizing.
 func WriteSizing(page, sizing string) error { return derive(page, sizing, published.sizing) }
 
 func (p published) sizing() string {
-	text := "| Resource | Calculation | 10,000 devices | 100,000 | 1,000,000 |\n|---|---|---|---|---|\n"
-	line := func(title, formula, unit string, of func(rate float64) float64) {
-		cells := []string{title, formula}
-		for _, devices := range []float64{gatewayDevices, 100_000, 1_000_000} {
-			cells = append(cells, quantity(of(devices/reportSeconds), unit))
-		}
-		text += tableLine(cells...)
+	cores := func(rate float64, name string, f figure) string {
+		return quantity(rate*p.value(name, f, 0)*headroom/1e6, "")
 	}
-	// Each gateway makes its own rounds, so the costs per message are those of one gateway's rate.
-	const gatewayRate = float64(gatewayDevices) / reportSeconds
-	perSite := func(title, formula, unit string, f figure, factor float64) {
-		line(title, formula, unit, func(rate float64) float64 { return rate * p.value("path-200", f, 0) * factor })
+	daily := func(rate float64, name string, f figure) string {
+		return quantity(rate*p.value(name, f, 0)*secondsPerDay/1e9, " GB")
 	}
-	perGateway := func(title, formula, unit string, f figure, factor float64) {
-		line(title, formula, unit, func(float64) float64 { return gatewayRate * p.value("path-200", f, 0) * factor })
-	}
-	line("Messages per second", "devices ÷ 60 s", "", func(rate float64) float64 { return rate })
-	text += tableLine("Gateways", "devices ÷ 10,000", "1", "10", "100")
-	perGateway("Cores of a gateway", "167/s × its CPU time per message × 2", "", gatewayCPU, headroom/1e6)
-	perGateway("Its buffer, per day offline", "167/s × buffer bytes × 1 day", " GB", bufferBytes, secondsPerDay/1e9)
-	perGateway("Its uplink, per day", "167/s × bytes sent × 1 day", " GB", uplinkBytes, secondsPerDay/1e9)
-	perSite("Cores of each of three nodes", "rate × CPU time per message and node × 2", "", nodeCPU, headroom/1e6)
-	perSite("Its disk, per day", "rate × disk bytes × 1 day", " GB", nodeDisk, secondsPerDay/1e9)
-	return text
+	const city, site = "1,000 gateways with 120 devices each", "One gateway with 10,000 devices"
+	return "| Load | Resource | Need |\n|---|---|---|\n" +
+		tableLine(city, "Cores per node", cores(float64(cityRate)/nodeCount, "gateways", cpuPerMessage)) +
+		tableLine("", "Disk per node and day", daily(cityRate, "gateways", nodeDisk)) +
+		tableLine(site, "Cores per node", cores(siteRate, "path-200", nodeCPU)) +
+		tableLine("", "Cores of the gateway", cores(siteRate, "path-200", gatewayCPU)) +
+		tableLine("", "Buffer per day offline", daily(siteRate, "path-200", bufferBytes)) +
+		tableLine("", "Uplink per day", daily(siteRate, "path-200", uplinkBytes))
 }

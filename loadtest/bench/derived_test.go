@@ -33,7 +33,7 @@ func TestDerivedFigures(t *testing.T) {
 	runs := map[string][3]Values{
 		"log-rate":  {{acks.key: 90_000}, {acks.key: 30_000}, {acks.key: 20_000}},
 		"path-rate": {{messages.key: 120_000}, {messages.key: 30_000}},
-		"path-2000": {{nodeCPU.key: 30, nodeDisk.key: 7}},
+		"gateways":  {{cpuPerMessage.key: 300, nodeDisk.key: 250}},
 		"path-200": {{nodeCPU.key: 150, gatewayCPU.key: 600, nodeDisk.key: 200, bufferBytes.key: 125,
 			uplinkBytes.key: 250}},
 		"produce-1k": {{megabytes.key: 90}, {megabytes.key: 80}, {megabytes.key: 45}},
@@ -54,11 +54,9 @@ func TestDerivedFigures(t *testing.T) {
 		"sustained | 120,000 messages/s | Mosquitto, Telegraf and Kafka: 30,000 messages/s |\n",
 		"`acks=all` | 90.0 MB/s | Kafka: 80.0 MB/s; with fsync: 45.0 MB/s |\n",
 		"full rate | 90,000 acks/s | NATS: 30,000 acks/s; with fsync: 20,000 acks/s |\n",
-		"60 s | 167 | 1,670 | 16,700 |\n",
-		"per message × 2 | 0.20 | 0.20 | 0.20 |\n",
-		"buffer bytes × 1 day | 1.80 GB |", "sent × 1 day | 3.60 GB |",
-		"node × 2 | 0.05 | 0.50 | 5.00 |\n",
-		"disk bytes × 1 day | 2.88 GB | 28.8 GB | 288 GB |\n",
+		"120 devices each | Cores per node | 0.40 |\n", "node and day | 43.2 GB |\n",
+		"10,000 devices | Cores per node | 0.05 |\n", "the gateway | 0.20 |\n",
+		"offline | 1.80 GB |\n", "Uplink per day | 3.60 GB |\n",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)

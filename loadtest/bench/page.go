@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -25,43 +26,29 @@ var ErrNotForPage = fmt.Errorf(
 	"the benchmark results page was not updated: an update requires at least %d runs of %v each, "+
 		"against the other systems, with default settings", pageTurns, pageDuration)
 
-// A section is the table of one protocol.
+// A section has the results of one protocol.
 type section struct {
 	protocol protocol
 	peer     string
-	columns  []string // those between Sluice's and the date
+	fsync    bool     // the peer also runs with fsync
 	about    string   // what is true of all rows
 	warmUp   []string // the workloads that warm up Kafka
 }
 
 var sections = []section{
-	{protocol: replicated, peer: natsName,
-		columns: []string{natsName, "Ratio to NATS", natsName + withFsync, "Ratio to NATS" + withFsync},
-		about: "50 connections publish 72 bytes with QoS 1 and no subscribers, to a replicated gateway of three servers " +
-			"with three nodes, or to three NATS servers.\n" +
-			"Both acknowledge after replication. The gateway then also forwards each message to its topic.\n" +
-			"CPU time is that of all servers."},
-	{protocol: wholePath, peer: stackName, columns: []string{stackName, "Ratio"},
-		warmUp: []string{"path-rate", "direct-2000"},
-		about: "10,000 devices on 50 connections publish 72-byte JSON readings with QoS 1. " +
-			"Three nodes, 12 partitions.\n" +
-			"Sluice syncs each message on the gateway and on a majority of nodes; " +
-			"the other system acknowledges without syncing to disk."},
-	{protocol: kafka, peer: "Apache Kafka", warmUp: []string{"produce-1k", "produce-100b"},
-		columns: []string{"Apache Kafka", "Ratio to Kafka", kafkaWithFsync, "Ratio to " + kafkaWithFsync},
-		about: "Three nodes each, replication factor 3, 12 partitions, `acks=all`.\n" +
-			"Sluice acknowledges a record after syncing it on a majority of replicas; " +
-			"by default, Kafka does not sync first.\n" +
-			"Kafka with fsync has `flush.messages=1`, the topic-level equivalent of `log.flush.interval.messages=1`."},
-	{protocol: mqtt, peer: "Mosquitto", columns: []string{"Mosquitto", "Ratio"},
-		about: "256-byte messages with QoS 1 and no subscribers. " +
-			"The gateway is connected to a three-node cluster only in the forwarding rows.\n" +
-			"The gateway acknowledges a message after syncing it to disk; " +
-			"Mosquitto keeps messages in memory and forwards none."},
+	{protocol: replicated, peer: natsName, fsync: true,
+		about: "Both acknowledge 72-byte messages after replication. " +
+			"MQTT goes to a replicated gateway; the 1,000 gateways produce to the nodes."},
+	{protocol: wholePath, peer: stackName, warmUp: []string{"path-rate", "direct-2000"},
+		about: "10,000 devices publish 72-byte JSON readings with QoS 1."},
+	{protocol: kafka, peer: "Apache Kafka", fsync: true, warmUp: []string{"produce-1k", "produce-100b"},
+		about: "Producers use `acks=all` and 12 partitions."},
+	{protocol: mqtt, peer: "Mosquitto",
+		about: "Messages have 256 bytes and no subscribers. Mosquitto keeps them in memory and forwards none."},
 }
 
-// WritePage puts the figures into the tables of a page and leaves the rest of it alone. A row that was not measured now keeps its figures, unless
-// the machine or the peer is another one.
+// WritePage puts the figures into the tables of a page and leaves the rest of it alone. A row that was not measured now
+// keeps its figures, in a table with their own date and versions.
 func (r *Report) WritePage(path string) error {
 	if r.Turns < pageTurns || r.Seconds < pageDuration.Seconds() || r.Against || r.Custom {
 		return ErrNotForPage
@@ -101,57 +88,97 @@ func rewrite(path string, change func(old string) string) error {
 func (r *Report) tables(old string) string {
 	var list []string
 	for _, s := range sections {
-		if text := r.table(s, s.find(old)); text != "" {
+		if text := r.section(s, s.find(old)); text != "" {
 			list = append(list, text)
 		}
 	}
 	return strings.Join(list, "\n")
 }
 
-func (s section) title() string { return "### Compared with " + s.peer + " " }
+func (s section) title() string { return "### Compared with " + s.peer + "\n" }
 
-// find returns the section in a page's tables.
+// find returns the section in a page's tables, without its title.
 func (s section) find(tables string) string {
-	_, text, found := strings.Cut(tables, s.title())
-	if !found {
+	_, text, _ := strings.Cut(tables, s.title())
+	text, _, _ = strings.Cut(text, "\n### ")
+	return text
+}
+
+// captionStart begins the line above a table, which says when and how all its rows were measured.
+const captionStart = "Measured on "
+
+// section returns the text of a section, given the old one. Rows with the same caption share a table, so a run of all
+// rows leaves one.
+func (r *Report) section(s section, old string) string {
+	var captions []string
+	tables := map[string]string{}
+	for _, x := range rows {
+		caption, lines := r.linesOf(s, x)
+		if caption == "" {
+			caption, lines = x.linesIn(old)
+		}
+		if x.protocol != s.protocol || lines == "" {
+			continue
+		}
+		if tables[caption] == "" {
+			captions = append(captions, caption)
+		}
+		tables[caption] += lines
+	}
+	if len(captions) == 0 {
 		return ""
 	}
-	text, _, _ = strings.Cut(text, "\n### ")
-	return s.title() + strings.TrimRight(text, "\n") + "\n"
+	columns := []string{"Workload", "Metric", "Sluice", s.peer}
+	if s.fsync {
+		columns = append(columns, s.peer+withFsync)
+	}
+	text := s.title() + s.about + "\n"
+	for _, caption := range captions {
+		text += "\n" + caption + "\n\n" + tableLine(columns...) + "|" + strings.Repeat("---|", len(columns)) + "\n"
+		text += tables[caption]
+	}
+	return text
 }
 
-// table is one section. Rows of the old one stay where the text above them would be the same.
-func (r *Report) table(s section, old string) string {
-	measured := make(map[string]*Row)
-	var head string
-	for _, x := range r.Rows {
-		if x.Protocol == s.protocol && x.finished {
-			head, measured[x.Name] = r.head(s, x.Systems[1].Version), x
+// linesOf returns the page's lines for a row and their caption, which is empty unless the row was measured to its end.
+func (r *Report) linesOf(s section, x row) (caption, lines string) {
+	at := slices.IndexFunc(r.Rows, func(result *Row) bool { return result.Name == x.name && result.finished })
+	if at < 0 {
+		return "", ""
+	}
+	result, systems := r.Rows[at], fsyncColumn
+	if s.fsync {
+		systems++
+	}
+	for i, f := range x.figures {
+		cells, show := []string{x.label(f)}, slices.Contains(pageFigures[x.name], f)
+		for column := range systems {
+			value, _ := result.cells(column, result.Figures[i])
+			cells = append(cells, value)
+			sum, _ := result.value(column, f.key)
+			show = show || f.key == lost.key && sum > 0
+		}
+		if show {
+			lines += tableLine(cells...)
 		}
 	}
-	if head == "" {
-		return old
-	}
-	earlier, same := strings.CutPrefix(old, head)
-	for _, x := range rows {
-		for i, f := range x.figures {
-			if result := measured[x.name]; result != nil {
-				head += result.line(s, x.label(f), result.Figures[i], r.Begun)
-			} else if same && x.protocol == s.protocol {
-				head += lineOf(earlier, x.label(f))
-			}
-		}
-	}
-	return head
+	caption = fmt.Sprintf("%s%s with Sluice %s and %s %s; medians of %d runs on %s.", captionStart,
+		r.Begun.Format(time.DateOnly), result.Systems[0].Version, s.peer, result.Systems[1].Version, r.Turns, r.Machine)
+	return caption, lines
 }
 
-func (r *Report) head(s section, version string) string {
-	return fmt.Sprintf(
-		"%s%s\n%s\nMedians of %d alternating runs on %s.\nThe load generator uses the same CPUs. "+
-			"The ratio is Sluice divided by the other system.\n\n"+
-			"| Workload | Metric | Sluice | %s | Date, commit |\n|%s\n",
-		s.title(), version, s.about, r.Turns, r.Machine, strings.Join(s.columns, " | "),
-		strings.Repeat("---|", len(s.columns)+4))
+// linesIn returns the lines that a section's text has for a row, and their caption.
+func (x row) linesIn(section string) (caption, lines string) {
+	for _, table := range strings.Split(section, captionStart)[1:] {
+		for _, f := range x.figures {
+			lines += lineOf(table, x.label(f))
+		}
+		if lines != "" {
+			caption, _, _ = strings.Cut(table, "\n")
+			return captionStart + caption, lines
+		}
+	}
+	return "", ""
 }
 
 // label returns the first two cells of the line for one figure of a row. They identify the line.
@@ -164,18 +191,6 @@ func lineOf(table, label string) string {
 		}
 	}
 	return ""
-}
-
-// line is a line of a page's table, with the day and the version of Sluice.
-func (x *Row) line(s section, label string, f Figure, begun time.Time) string {
-	cells := []string{label}
-	for column := range 1 + len(s.columns)/2 {
-		value, quotient := x.cells(column, f)
-		if cells = append(cells, value); column > 0 {
-			cells = append(cells, quotient)
-		}
-	}
-	return tableLine(append(cells, begun.Format(time.DateOnly)+", "+x.Systems[0].Version)...)
 }
 
 func tableLine(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }

@@ -2,8 +2,10 @@ package bench
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,28 +30,6 @@ func measured(peer System, day int, v float64, names ...string) *Report {
 	return r
 }
 
-const (
-	kafkaHead = "### Compared with Apache Kafka 4.3.1\n" +
-		"Three nodes each, replication factor 3, 12 partitions, `acks=all`.\n" +
-		"Sluice acknowledges a record after syncing it on a majority of replicas; " +
-		"by default, Kafka does not sync first.\n" +
-		"Kafka with fsync has `flush.messages=1`, the topic-level equivalent of `log.flush.interval.messages=1`.\n" +
-		"Medians of 3 alternating runs on 2 processors.\nThe load generator uses the same CPUs. " +
-		"The ratio is Sluice divided by the other system.\n\n" +
-		"| Workload | Metric | Sluice | Apache Kafka | Ratio to Kafka | Kafka with fsync | " +
-		"Ratio to Kafka with fsync | Date, commit |\n" +
-		"|---|---|---|---|---|---|---|---|\n"
-	mqttHead = "### Compared with Mosquitto 2\n" +
-		"256-byte messages with QoS 1 and no subscribers. " +
-		"The gateway is connected to a three-node cluster only in the forwarding rows.\n" +
-		"The gateway acknowledges a message after syncing it to disk; " +
-		"Mosquitto keeps messages in memory and forwards none.\n" +
-		"Medians of 3 alternating runs on 2 processors.\nThe load generator uses the same CPUs. " +
-		"The ratio is Sluice divided by the other system.\n\n" +
-		"| Workload | Metric | Sluice | Mosquitto | Ratio | Date, commit |\n" +
-		"|---|---|---|---|---|---|\n"
-)
-
 func TestPage(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "page.md")
 	if err := os.WriteFile(page, []byte("# Figures\n"+pageBegin+pageEnd+"## More\n"), 0o644); err != nil {
@@ -58,30 +38,38 @@ func TestPage(t *testing.T) {
 	kafka43, kafka44, mosquitto2 := System{"Apache Kafka", "4.3.1"}, System{"Apache Kafka", "4.4.0"}, System{"Mosquitto", "2"}
 	interrupted := measured(kafka43, 5, 99, "e2e-500")
 	interrupted.Rows[0].finished = false
+	caption := func(day int, peer string) string {
+		return fmt.Sprintf("\nMeasured on 2026-03-0%d with Sluice v%[1]dns and %s; "+
+			"medians of 3 runs on 2 processors.\n\n", day, peer)
+	}
 	const (
-		e2e     = "| end-to-end latency at 500 records/s, 1 KB | "
-		e2eLine = e2e + "p50 latency, ms | 2.00 | 4.00 | 0.50 | – | – | 2026-03-01, v1ns |\n" +
-			e2e + "p99 latency, ms | 1.00 | 2.00 | 0.50 | – | – | 2026-03-01, v1ns |\n"
-		produce     = "| produce 1 KB, random letters | "
-		produceLine = produce + "Throughput, MB/s | 2.00 | 4.00 | 0.50 | – | – | 2026-03-01, v1ns |\n" +
-			produce + "CPU seconds per GB | 1.00 | 2.00 | 0.50 | – | – | 2026-03-01, v1ns |\n"
-		later = produce + "Throughput, MB/s | 8.00 | 4.00 | 2.00 | – | – | 2026-03-03, v3ns |\n" +
-			produce + "CPU seconds per GB | 1.00 | 2.00 | 0.50 | – | – | 2026-03-03, v3ns |\n"
-		qos1     = "| QoS 1, 1,000 connections, 1 in flight each | "
-		acksLine = qos1 + "Acknowledgements per second | 2.00 | 4.00 | 0.50 | 2026-03-02, v2ns |\n" +
-			qos1 + "CPU µs per acknowledgement | 1.00 | 2.00 | 0.50 | 2026-03-02, v2ns |\n"
+		old, next  = "Apache Kafka 4.3.1", "Apache Kafka 4.4.0"
+		kafkaTitle = "### Compared with Apache Kafka\nProducers use `acks=all` and 12 partitions.\n"
+		kafkaHead  = "| Workload | Metric | Sluice | Apache Kafka | Apache Kafka with fsync |\n|---|---|---|---|---|\n"
+		e2e        = "| end-to-end latency at 500 records/s, 1 KB | p50 latency, ms | 2.00 | 4.00 | – |\n" +
+			"| end-to-end latency at 500 records/s, 1 KB | p99 latency, ms | 1.00 | 2.00 | – |\n"
+		produce = "| produce 1 KB, random letters | Throughput, MB/s | 2.00 | 4.00 | – |\n"
+		later   = "| produce 1 KB, random letters | Throughput, MB/s | 8.00 | 4.00 | – |\n"
 	)
+	first := kafkaTitle + caption(1, old) + kafkaHead + produce + e2e
+	split := kafkaTitle + caption(3, old) + kafkaHead + later + caption(1, old) + kafkaHead + e2e
+	acks := "\n### Compared with Mosquitto\n" +
+		"Messages have 256 bytes and no subscribers. Mosquitto keeps them in memory and forwards none.\n" +
+		caption(2, "Mosquitto 2") + "| Workload | Metric | Sluice | Mosquitto |\n|---|---|---|---|\n" +
+		"| QoS 1, 1,000 connections, 1 in flight each | Acknowledgements per second | 2.00 | 4.00 |\n"
 	for _, step := range []struct {
 		what   string
 		report *Report
 		want   string
 	}{
-		{"two rows", measured(kafka43, 1, 2, "produce-1k", "e2e-500"), kafkaHead + produceLine + e2eLine},
-		{"the other peer", measured(mosquitto2, 2, 2, "acks-1000"), kafkaHead + produceLine + e2eLine + "\n" + mqttHead + acksLine},
-		{"one row again", measured(kafka43, 3, 8, "produce-1k"), kafkaHead + later + e2eLine + "\n" + mqttHead + acksLine},
-		{"a row that did not come to its end", interrupted, kafkaHead + later + e2eLine + "\n" + mqttHead + acksLine},
-		{"another Kafka", measured(kafka44, 1, 2, "produce-1k"), "### Compared with Apache Kafka 4.4.0" + kafkaHead[len(
-			"### Compared with Apache Kafka 4.3.1"):] + produceLine + "\n" + mqttHead + acksLine},
+		{"two rows, and one that is not shown", measured(kafka43, 1, 2, "produce-1k", "produce-zstd", "e2e-500"), first},
+		{"the other peer", measured(mosquitto2, 2, 2, "acks-1000"), first + acks},
+		{"one row on a later day", measured(kafka43, 3, 8, "produce-1k"), split + acks},
+		{"a row that did not come to its end", interrupted, split + acks},
+		{"the other row on that day", measured(kafka43, 3, 2, "e2e-500"),
+			kafkaTitle + caption(3, old) + kafkaHead + later + e2e + acks},
+		{"another Kafka", measured(kafka44, 3, 2, "produce-1k"),
+			kafkaTitle + caption(3, next) + kafkaHead + produce + caption(3, old) + kafkaHead + e2e + acks},
 	} {
 		if err := step.report.WritePage(page); err != nil {
 			t.Fatal(err)
@@ -90,6 +78,21 @@ func TestPage(t *testing.T) {
 		if want := "# Figures\n" + pageBegin + step.want + pageEnd + "## More\n"; err != nil || string(got) != want {
 			t.Errorf("%s: %v\n%s\ninstead of\n%s", step.what, err, got, want)
 		}
+	}
+}
+
+func TestPageShowsLostMessages(t *testing.T) {
+	r := measured(System{stackName, "1"}, 1, 2, "path-rate") // its second figure is the lost messages
+	const line = "| MQTT to consumer, full rate | Lost messages | 3 | 6 |\n"
+	withLosses := r.tables("")
+	if !strings.Contains(withLosses, line) {
+		t.Errorf("no %q in\n%s", line, withLosses)
+	}
+	for _, run := range slices.Concat(r.Rows[0].Runs[:]...) {
+		run[lost.key] = 0
+	}
+	if text := r.tables(withLosses); strings.Contains(text, lost.metric) {
+		t.Errorf("the next run lost nothing, but the page has\n%s", text)
 	}
 }
 
@@ -118,26 +121,21 @@ func TestPageIsLeftAlone(t *testing.T) {
 
 // The manual's tables have the generator's wording, so that a partial run keeps the other rows.
 func TestPageOfTheManual(t *testing.T) {
-	text, err := os.ReadFile("../../docs/reference/performance.md")
+	_, text, _, err := generated("../../docs/reference/performance.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := filepath.Join(t.TempDir(), "performance.md")
-	if err := os.WriteFile(page, text, 0o644); err != nil {
-		t.Fatal(err)
+	if got := new(Report).tables(text); got != text {
+		t.Errorf("a run without rows would change the tables to\n%s", got)
 	}
-	if err := measured(System{"Mosquitto", "2"}, 1, 2, "acks-1").WritePage(page); err != nil {
-		t.Error(err)
-	}
-	for _, s := range sections {
-		if !strings.Contains(s.find(string(text)), s.about) {
-			t.Errorf("the page has no section %q with %q", s.title(), s.about)
+	for name, figures := range pageFigures {
+		x, err := choose([]string{name})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	for _, x := range rows {
-		for _, f := range x.figures {
-			if lineOf(string(text), x.label(f)) == "" {
-				t.Errorf("the page has no row %q", x.label(f))
+		for _, f := range figures {
+			if !slices.Contains(x[0].figures, f) || lineOf(text, x[0].label(f)) == "" {
+				t.Errorf("the workload or the page lacks %q", x[0].label(f))
 			}
 		}
 	}

@@ -62,7 +62,7 @@ func (f figure) format(v float64) string {
 type row struct {
 	name, title string
 	protocol    protocol
-	figures     []figure // a page has a line for each
+	figures     []figure // see also pageFigures
 	needs       part     // 0 is the cluster alone
 	long        bool     // runs last twice the configured duration
 	alone       bool     // only Sluice runs it
@@ -82,6 +82,8 @@ var rows = []row{
 	{name: "log-200", title: "MQTT to three replicas, 200 messages/s", protocol: replicated,
 		needs: brokerPart | clusterPart, figures: []figure{cpuPerMessage},
 		measure: publish(50, 20, "-size", "72", "-rate", "200")},
+	{name: "gateways-acks", title: "1,000 gateways, 2 messages/s each", protocol: replicated,
+		figures: []figure{cpuPerMessage, median, slowest, lost}, measure: along(gateways(true), noReceiver)},
 	{name: "log-failover", title: "MQTT to three replicas, SIGKILL of the server in use", protocol: replicated,
 		needs: brokerPart | clusterPart, figures: []figure{failoverTime}, measure: failover},
 	{name: "log-reconnect", title: "Persistent sessions without TLS, SIGKILL of their server", protocol: replicated,
@@ -128,6 +130,8 @@ var rows = []row{
 		protocol: kafka, figures: endToEnd, measure: deliver("5000")},
 	{name: "e2e-500", title: "end-to-end latency at 500 records/s, 1 KB",
 		protocol: kafka, figures: endToEnd, measure: deliver("500")},
+	{name: "gateways", title: "1,000 gateways to a consumer, 2 messages/s each", protocol: kafka,
+		figures: []figure{cpuPerMessage, median, slowest, lost, nodeDisk}, measure: along(gateways(false), consumer)},
 	{name: "acks-50", title: "QoS 1, 50 connections, 20 in flight each", protocol: mqtt, needs: brokerPart,
 		figures: durableAck, measure: publish(50, 20)},
 	{name: "acks-1", title: "QoS 1, 1 connection, 1,000 in flight", protocol: mqtt, needs: brokerPart,
@@ -138,6 +142,32 @@ var rows = []row{
 		needs: brokerPart | clusterPart, figures: forwardedAck, measure: publish(50, 20)},
 	{name: "forward-1000", title: "QoS 1, 1,000 connections, 1 in flight each, forwarding", protocol: mqtt,
 		needs: brokerPart | clusterPart, figures: forwardedAck, measure: publish(1000, 1)},
+}
+
+// pageFigures are the figures that the manual shows, by row: those that users decide by, and the inputs of the sizing
+// table. Lost messages are added whenever there are any.
+var pageFigures = map[string][]figure{
+	"log-rate":        {acks},
+	"log-2000":        {cpuPerMessage},
+	"log-200":         {cpuPerMessage},
+	"gateways-acks":   {cpuPerMessage, median},
+	"log-failover":    {failoverTime},
+	"log-reconnect":   {fleetDevices, reconnectTime},
+	"path-rate":       {messages, memory},
+	"path-2000":       {median, slowest, cpuPerMessage},
+	"path-200":        {median, nodeCPU, gatewayCPU, bufferBytes, uplinkBytes},
+	"path-20":         {median},
+	"path-history":    {messages},
+	"produce-1k":      {megabytes},
+	"produce-100b":    {records},
+	"readings-single": {records},
+	"readers":         {megabytes},
+	"e2e-5mb":         {median},
+	"e2e-500":         {median, slowest},
+	"gateways":        {cpuPerMessage, median, nodeDisk},
+	"acks-50":         {acks},
+	"acks-1000":       {acks},
+	"forward-50":      {acks},
 }
 
 // Names are those of all rows.
