@@ -1,7 +1,7 @@
 # A core node, a gateway, the bridge and optional connectors, with the image that `make images` builds:
 #   docker load -i dist/sluice-linux-amd64.tar && docker compose -f deploy/compose.yaml up
-# The ports are published on 127.0.0.1. Set ADDRESS to another address of this machine to publish them there. No
-# service requires authentication, so do that only on a trusted network.
+# The ports are published on 127.0.0.1. Set ADDRESS to another address of this machine to publish them there. Only
+# the dashboard requires authentication, so do that only on a trusted network.
 name: sluice
 
 services:
@@ -42,7 +42,8 @@ services:
     image: sluice:latest
     restart: unless-stopped
     stop_grace_period: 180s
-    command: [bridge, "--core=core:9092", "--registry=http://core:8081", "--page=:8090", --readings-topic=sluice.readings, "--data=/var/lib/sluice"]
+    # The user is admin. To get its password: docker compose -f deploy/compose.yaml cp page:/var/lib/sluice/admin.password .
+    command: [bridge, "--core=core:9092", "--registry=http://core:8081", "--page=:8090", "--admin-login=${ADMIN_LOGIN:-auto}", --readings-topic=sluice.readings, "--data=/var/lib/sluice"]
     # --live: tools that restart unhealthy containers must not restart the bridge while it waits for the core.
     healthcheck: {test: [CMD, /usr/bin/sluice, healthz, --live, "--http=127.0.0.1:8090"]}
     ports: ["${ADDRESS:-127.0.0.1}:8090:8090"]

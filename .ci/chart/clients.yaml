@@ -8,7 +8,6 @@ gateway:
   serviceAnnotations: {example.org/name: mqtt}
   config: {allowAnonymous: true}
 bridge:
-  enabled: true
   serviceAnnotations: {example.org/name: dashboard}
   config: {alerts: {file: /etc/sluice/config/alerts.yaml}}
   files:

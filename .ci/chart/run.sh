@@ -35,6 +35,8 @@ renders --set gateway.enabled=true,gateway.users=users,gateway.tls=null  # as wi
 renders --set bridge=null,connect=null,serviceMonitorLabels=null,serviceMonitor=true  # likewise
 renders --values .ci/chart/clients.yaml
 renders --values .ci/chart/clients.yaml --set bridge.storage=null,bridge.secret=bridge,bridge.config.dashboard.tls.cert=tls.crt
+renders --set bridge.loginSecret=mine,bridge.replicas=2
+renders --set bridge.config=null,bridge.login=null # as with --reuse-values of a chart without a login
 renders --set backup.location=s3://backups/city,bridge=null
 renders --set backup.location=s3://backups/city,backup.secret=store,bridge.enabled=true,tls.secret=certificates
 renders --set networkPolicy.enabled=true
@@ -44,6 +46,8 @@ renders --set networkPolicy.enabled=true,outside.type=NodePort --set-json 'netwo
 renders --set replicas=1,storage.class=fast,pod.nodeSelector.disk=ssd,outside.type=LoadBalancer --set 'outside.advertise=core-$(POD_INDEX).city.example:9094'
 refuses /outside/advertise --set outside.type=LoadBalancer
 refuses /backup/location --set backup.location=/mnt/backup
+refuses /bridge/login --set bridge.login=always
+refuses /connect/login --set connect.login=true
 refuses /replicas --set replicas=0
 refuses "'replica' not allowed" --set replica=3
 refuses connect.config.connectors --set connect.enabled=true

@@ -5,9 +5,13 @@ set -euo pipefail
 here=$(dirname "${BASH_SOURCE[0]}")
 package=$here/../../deploy/package
 rm -rf "$2"
-# RELEASES may also hold an interrupted build, or a release that is no longer listed.
-export PACK_QUICKLY=1
+export PACK_QUICKLY=1 PACK_SETTINGS
+PACK_SETTINGS=$(mktemp -d)
+trap 'rm -rf "$PACK_SETTINGS"' EXIT
+cp "$package"/*.yaml "$PACK_SETTINGS"
+sed -i '/^adminLogin:/d' "$PACK_SETTINGS/bridge.yaml" # these releases do not have the setting
 packing=()
+# RELEASES may also hold an interrupted build, or a release that is no longer listed.
 while read -r name; do
   mkdir -p "$2/$name"
   "$package/pack.sh" "$1/$name" amd64 "$("$package/version.sh" "$name")" "$2/$name" </dev/null &

@@ -2,6 +2,7 @@ package pods
 
 import (
 	"bytes"
+	"encoding/base64"
 	"errors"
 	"io"
 	"os"
@@ -34,6 +35,9 @@ type object struct {
 		Template    struct{ Spec podSpec }
 		Ports       []struct{ Name string }
 		Endpoints   []endpoint
+		JobTemplate struct {
+			Spec struct{ Template struct{ Spec podSpec } }
+		} `yaml:"jobTemplate"`
 	}
 }
 
@@ -51,6 +55,9 @@ type podSpec struct {
 		Secret    *struct {
 			SecretName string `yaml:"secretName"`
 		}
+		Claim *struct {
+			ClaimName string `yaml:"claimName"`
+		} `yaml:"persistentVolumeClaim"`
 	}
 }
 
@@ -81,7 +88,8 @@ type probe struct {
 	HTTPGet struct{ Path, Port string } `yaml:"httpGet"`
 }
 
-// render renders the chart as the release sluice in the namespace default. A value is key=value or a file name.
+// render renders the chart as the release sluice in the namespace default. A value is key=value, a flag or a
+// file name.
 func render(t *testing.T, values ...string) (out []object) {
 	t.Helper()
 	helm := strings.Fields(os.Getenv("HELM"))
@@ -91,7 +99,9 @@ func render(t *testing.T, values ...string) (out []object) {
 	c := exec.Command(helm[0], append(helm[1:], "template", "sluice", chartDir, "--set=image=sluice")...)
 	for _, value := range values {
 		flag := "--values="
-		if strings.Contains(value, "=") {
+		if strings.HasPrefix(value, "--") {
+			flag = ""
+		} else if strings.Contains(value, "=") {
 			flag = "--set="
 		}
 		c.Args = append(c.Args, flag+value)
@@ -110,10 +120,40 @@ func render(t *testing.T, values ...string) (out []object) {
 	}
 }
 
-// TestFieldsOfPods: what people set stands above the chart's own fields, for nodes and for gateways.
+// find returns the object of a kind and a name, or one without a kind.
+func find(all []object, kind, name string) object {
+	for _, o := range all {
+		if o.Kind == kind && o.Metadata.Name == name {
+			return o
+		}
+	}
+	return object{}
+}
+
+// value returns an entry of a ConfigMap or a Secret.
+func (o object) value(t *testing.T, key string) string {
+	t.Helper()
+	if o.Kind != "Secret" {
+		return o.Data[key]
+	}
+	text, err := base64.StdEncoding.DecodeString(o.Data[key])
+	check(t, err)
+	return string(text)
+}
+
+// write creates the files of a ConfigMap or a Secret in a directory.
+func (o object) write(t *testing.T, dir string) {
+	t.Helper()
+	for name := range o.Data {
+		check(t, os.WriteFile(filepath.Join(dir, name), []byte(o.value(t, name)), 0o644))
+	}
+}
+
+// TestFieldsOfPods: what people set stands above the chart's own fields, for nodes, gateways and the bridge.
 func TestFieldsOfPods(t *testing.T) {
 	const registry, time = "pod.imagePullSecrets[0].name=registry", "pod.terminationGracePeriodSeconds=300"
-	objects := render(t, registry, time, "gateway.enabled=true", "gateway.config.allowAnonymous=true", "gateway."+registry, "gateway."+time)
+	objects := render(t, registry, time, "bridge."+registry, "bridge."+time,
+		"gateway.enabled=true", "gateway.config.allowAnonymous=true", "gateway."+registry, "gateway."+time)
 	found := 0
 	for _, o := range objects {
 		if o.Kind != "StatefulSet" {
@@ -125,7 +165,7 @@ func TestFieldsOfPods(t *testing.T) {
 			t.Errorf("the pods of %s have %+v", o.Metadata.Name, spec)
 		}
 	}
-	if found != 2 {
+	if found != 3 {
 		t.Errorf("%d StatefulSets", found)
 	}
 }
@@ -155,16 +195,14 @@ func (p *podSpec) binds(t *testing.T, all []object, secrets map[string]string, d
 		for _, v := range p.Volumes {
 			switch {
 			case v.Name != m.Name:
-			case v.Secret != nil:
+			case v.Secret != nil && secrets[v.Secret.SecretName] != "":
 				from = secrets[v.Secret.SecretName]
+			case v.Secret != nil:
+				find(all, "Secret", v.Secret.SecretName).write(t, from)
 			case v.ConfigMap != nil:
-				for _, o := range all {
-					if o.Kind == "ConfigMap" && o.Metadata.Name == v.ConfigMap.Name {
-						for name, text := range o.Data {
-							check(t, os.WriteFile(filepath.Join(from, name), []byte(text), 0o644))
-						}
-					}
-				}
+				find(all, "ConfigMap", v.ConfigMap.Name).write(t, from)
+			case v.Claim != nil: // the volume of another pod
+				from = filepath.Join(filepath.Dir(dir), strings.TrimPrefix(v.Claim.ClaimName, "data-"), "data")
 			}
 		}
 		if m.Name == "data" {

@@ -1,28 +1,18 @@
 package pods
 
 import (
-	"io"
 	"maps"
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
-// readingArrives waits until the value 21.5 is on the bridge's dashboard and in a file of the connector's volume.
-func (c *cluster) readingArrives(dashboard, volume string) {
+// readingArrives waits until the value 21.5 is in a file of the connector's volume.
+func (c *cluster) readingArrives(volume string) {
 	c.t.Helper()
-	c.waitFor("21.5", "the dashboard's devices", func() ([]byte, error) {
-		resp, err := c.network.client().Get("http://" + dashboard + "/api/v1/devices")
-		if err != nil {
-			return nil, err
-		}
-		defer resp.Body.Close()
-		return io.ReadAll(resp.Body)
-	})
 	c.waitFor("21.5", "the connector's file", func() ([]byte, error) {
 		files, err := filepath.Glob(filepath.Join(volume, "archive", "mqtt", "*.csv"))
 		if len(files) == 0 {
@@ -64,8 +54,7 @@ func TestServiceAnnotations(t *testing.T) {
 
 // TestChartWithEverything connects through the IPv4 form of this address.
 func TestNodePortOnIPv6(t *testing.T) {
-	objects := render(t, "outside.type=NodePort")
-	core := objects[slices.IndexFunc(objects, func(o object) bool { return o.Kind == "StatefulSet" })]
+	core := find(render(t, "outside.type=NodePort"), "StatefulSet", "sluice")
 	args := strings.Join(core.Spec.Template.Spec.Containers[0].Args, " ")
 	args = strings.NewReplacer("$(HOST_IP)", "2001:db8::7", "$(POD_INDEX)", "2").Replace(args)
 	_, address, _ := strings.Cut(args, "OUTSIDE://")

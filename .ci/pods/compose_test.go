@@ -29,7 +29,8 @@ func TestCompose(t *testing.T) {
 	text, err := os.ReadFile("../../deploy/compose.yaml")
 	check(t, err)
 	var file composeFile
-	check(t, yaml.Unmarshal([]byte(strings.ReplaceAll(string(text), "${ADDRESS:-127.0.0.1}", hostIP)), &file))
+	variables := strings.NewReplacer("${ADDRESS:-127.0.0.1}", hostIP, "${ADMIN_LOGIN:-auto}", "auto")
+	check(t, yaml.Unmarshal([]byte(variables.Replace(string(text))), &file))
 	backup := file.Services["backup"].Command // runs at the end
 	delete(file.Services, "backup")
 	c := &cluster{t: t, network: newNetwork(t), image: openImage(t), dir: t.TempDir()}
@@ -87,15 +88,13 @@ func TestCompose(t *testing.T) {
 	if resp.StatusCode != http.StatusOK {
 		t.Errorf("the page answered %s", resp.Status)
 	}
-	c.readingArrives(hostIP+":8090", volumes["connect"])
+	c.readingArrives(volumes["connect"])
+	password, err := os.ReadFile(filepath.Join(volumes["page"], "admin.password"))
+	check(t, err)
+	c.checkProduct(hostIP+":8090", strings.TrimSpace(string(password)), "-b", "core:9092")
 
-	binds := map[string]string{"/var/lib/sluice": t.TempDir(), "/bridge": volumes["page"]}
-	check(t, os.Chown(binds["/var/lib/sluice"], c.image.uid, c.image.gid))
-	job := c.container("page", container{UID: c.image.uid, GID: c.image.gid, Args: backup, Binds: binds}, nil)
-	<-job.done
-	if job.err != nil || !strings.Contains(job.out.String(), "of history") {
-		t.Errorf("the backup ended with %v: %s%s", job.err, job.out.Bytes(), job.log.Bytes())
-	}
+	binds := map[string]string{"/bridge": volumes["page"]}
+	c.checkBackup("page", container{UID: c.image.uid, GID: c.image.gid, Args: backup, Binds: binds}, "/var/lib/sluice")
 }
 
 // healthy waits until the check of a container's health succeeds beside it.

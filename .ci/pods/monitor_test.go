@@ -11,6 +11,7 @@ import (
 // endpoint is what a ServiceMonitor has collected.
 type endpoint struct {
 	Port        string
+	BasicAuth   struct{ Password struct{ Name string } } `yaml:"basicAuth"`
 	Relabelings []struct {
 		SourceLabels []string `yaml:"sourceLabels"`
 		TargetLabel  string   `yaml:"targetLabel"`
@@ -43,6 +44,9 @@ func TestMonitor(t *testing.T) {
 		for _, e := range objects[at].Spec.Endpoints {
 			if o.Kind != "Service" || !slices.ContainsFunc(o.Spec.Ports, func(p struct{ Name string }) bool { return p.Name == e.Port }) {
 				continue
+			}
+			if (e.BasicAuth.Password.Name == "sluice-admin") != (o.Metadata.Name == "sluice-bridge") {
+				t.Errorf("%s is scraped with the Secret %q", o.Metadata.Name, e.BasicAuth.Password.Name)
 			}
 			labels := e.labels(o)
 			if jobs = append(jobs, labels["job"]); labels["cluster"] != "default/sluice" {

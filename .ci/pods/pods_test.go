@@ -64,12 +64,22 @@ func TestChart(t *testing.T) {
 		}
 	}
 	t.Logf("%d records written during the upgrade, %d read", written, len(seen))
+
+	c.command("21.5\n", "produce", "mqtt", "-b", bootstrap, "--key", "plant/7/temperature")
+	c.checkBridge("-b", bootstrap)
 }
 
-// TestChartWithEverything has TLS, external clients, a gateway, the bridge and a connector.
+// checkBridge is checkProduct with the login that the chart has generated.
+func (c *cluster) checkBridge(kafka ...string) {
+	c.t.Helper()
+	bridge := c.pods[slices.IndexFunc(c.pods, func(p *pod) bool { return p.name == "sluice-bridge-0" })]
+	c.checkProduct(bridge.addr+":8090", find(c.objects, "Secret", "sluice-admin").value(c.t, "password"), kafka...)
+}
+
+// TestChartWithEverything has TLS, external clients, a gateway, the bridge, a connector and a backup.
 func TestChartWithEverything(t *testing.T) {
 	c := install(t, map[string]string{"certificates": certificates(t, "*.sluice-nodes.default.svc", "sluice.default.svc")},
-		"tls.secret=certificates", withClients)
+		"tls.secret=certificates", "backup.location=s3://backups/city", withClients)
 	for i := range 3 {
 		p := c.pods[slices.IndexFunc(c.pods, func(p *pod) bool { return p.name == fmt.Sprint("sluice-", i) })]
 		c.network.forward(31090+i, func() string { return p.addr + ":9094" })
@@ -89,17 +99,25 @@ func TestChartWithEverything(t *testing.T) {
 			t.Errorf("a client at %s read %q", from, got)
 		}
 	}
-	bridge := c.pods[slices.IndexFunc(c.pods, func(p *pod) bool { return p.name == "sluice-bridge-0" })]
-	c.readingArrives(bridge.addr+":8090", filepath.Join(c.dir, "sluice-connect-0", "data"))
+	c.readingArrives(filepath.Join(c.dir, "sluice-connect-0", "data"))
+	c.checkBridge("-b", bootstrap, "--tls-ca", "/etc/sluice/tls/ca.crt")
+
+	spec := find(c.objects, "CronJob", "sluice-backup").Spec.JobTemplate.Spec.Template.Spec
+	job := container{
+		UID: spec.SecurityContext.RunAsUser, GID: spec.SecurityContext.RunAsGroup, Args: spec.Containers[0].Args,
+		Binds: spec.binds(t, c.objects, c.secrets, filepath.Join(c.dir, "sluice-backup")),
+	}
+	job.Args[slices.Index(job.Args, "s3://backups/city")] = "/backup" // a directory replaces the bucket
+	c.checkBackup("host", job, "/backup")
 }
 
 // TestChartGrows begins with one node, adds three, and removes the last one, which is not in the list that all nodes have in --join.
 func TestChartGrows(t *testing.T) {
-	c := install(t, nil, "replicas=1")
+	c := install(t, nil, "replicas=1", "bridge.enabled=false")
 	c.startAll(c.pods)
 	c.together(1)
 	c.command("21.5\n", "produce", "readings", "-b", bootstrap)
-	c.startAll(c.apply("replicas=4"))
+	c.startAll(c.apply("replicas=4", "bridge.enabled=false"))
 	c.stop(c.pods[0])
 	c.startAll(c.pods[:1])
 	c.together(4)

@@ -9,7 +9,11 @@ core: ["127.0.0.1:9092"]
 # The directory of the history.
 data: /var/lib/sluice-bridge
 
-# Set dashboard.login and dashboard.tls before you listen on an address that other machines can reach.
+# A new installation has the login admin, with the password in admin.password in that directory. Set this to always to
+# add it to an existing one. dashboard.login replaces it.
+adminLogin: auto
+
+# Set dashboard.tls, and make sure that there is a login, before you listen on an address that others can reach.
 dashboard:
   listen: 127.0.0.1:8090
   topics: [mqtt]

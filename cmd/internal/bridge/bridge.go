@@ -4,6 +4,7 @@ package bridge
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 
 	"sluice/bridge"
@@ -53,6 +54,9 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(u
 // Open reads the files that a valid configuration names and creates the components. It does not need the cluster.
 func Open(c Config, logger *slog.Logger) (_ *Bridge, err error) {
 	conf.LogBOM(logger.With("component", "sasl"), c.SASL.PasswordFile, c.SASL.TokenFile)
+	if err := c.addAdminLogin(logger.With("component", "dashboard")); err != nil {
+		return nil, fmt.Errorf("apply adminLogin: %w", err)
+	}
 	b := &Bridge{}
 	apply := func(rules []stream.Rule) { b.SetRules(rules) }
 	b.reload = newReloader(c.File, c.Alerts.File, apply, logger.With("component", "rules"))

@@ -17,6 +17,14 @@ import (
 type Config struct {
 	bridge.Config `yaml:",inline"`
 
+	// Whether the dashboard requires a login, with the administrator `admin`: `never`, `always` or `auto`. `auto` does
+	// nothing if `dashboard.login` is set, or if `data` was used without a login. The users are in `users.yaml` in
+	// `data`, unless `dashboard.login.users` is set.
+	AdminLogin string `yaml:"adminLogin"`
+	// File with the password of that administrator, which is read at the start. If empty, `admin.password` in `data`,
+	// which is generated if it does not exist.
+	AdminPasswordFile string `yaml:"adminPasswordFile"`
+
 	Alerts alertsConfig `yaml:"alerts"`
 	// File that contains the process id while the program runs.
 	PIDFile string   `yaml:"pidFile"`
@@ -27,14 +35,14 @@ type Config struct {
 
 // Default returns the configuration of a bridge for a cluster on localhost.
 func Default() Config {
-	c := Config{Config: bridge.DefaultConfig(), Log: conf.DefaultLog()}
+	c := Config{Config: bridge.DefaultConfig(), AdminLogin: loginNever, Log: conf.DefaultLog()}
 	c.Core = []string{conf.DefaultBootstrap}
 	return c
 }
 
 // Validate returns an error that names each invalid setting and its value.
 func (c *Config) Validate() error {
-	return errors.Join(c.Config.Validate(), c.Alerts.Set.Validate(), c.Log.Validate())
+	return errors.Join(c.Config.Validate(), c.validateAdminLogin(), c.Alerts.Set.Validate(), c.Log.Validate())
 }
 
 type alertsConfig struct {

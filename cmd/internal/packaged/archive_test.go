@@ -19,8 +19,7 @@ func TestArchive(t *testing.T) {
 	m.sh(page.command("systemctl enable --now sluice sluice-edge"))
 	healthy(t, "127.0.0.1:9644", "127.0.0.1:8080", "127.0.0.1:8090")
 	curl(t, page.command("curl"))
-	curl(t, "curl http://127.0.0.1:8090/api/v1/devices | grep -F 21.5")
-	m.prints("sluice consume sluice.readings --from earliest -e | grep -c 21.5", "1")
+	m.checkProduct(page, "127.0.0.1:9092")
 
 	m.sh(install)
 	healthy(t, "127.0.0.1:9644", "127.0.0.1:8080", "127.0.0.1:8090")

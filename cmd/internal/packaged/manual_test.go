@@ -84,10 +84,28 @@ func (m *machine) runClients(page *page) {
 	m.sh(page.command("sed -i"))
 	m.sh(page.command("systemctl enable --now sluice-bridge"))
 	healthy(m.t, "127.0.0.1:8090", "127.0.0.1:8091")
-	curl(m.t, "curl http://127.0.0.1:8090/api/v1/devices | grep -F 21.5")
+	m.checkProduct(page, "10.0.0.1:9092")
 	m.prints("cat /var/lib/sluice-connect/archive/mqtt/*.csv | grep -cF ,21.5,", "2")
 	m.stops("sluice-bridge")
 	m.stops("sluice-connect")
+}
+
+// checkProduct checks what every way to install must give, once the reading 21.5 was sent: a dashboard that can be
+// edited after a login, the readings topic, built-in alerts and a whole backup.
+func (m *machine) checkProduct(page *page, bootstrap string) {
+	m.t.Helper()
+	const api = " http://127.0.0.1:8090/api/v1/"
+	const view = ` -H Content-Type:application/json -d '{"id": "a", "version": 0, "view": {"name": "A", "panels": []}}'`
+	admin := "curl -u admin:" + m.sh(page.command("cat /var/lib/sluice-bridge/admin.password"))
+	curl(m.t, admin+api+"devices | grep -F 21.5")
+	curl(m.t, "curl"+view+api+"views 2>&1 | grep -w 401")
+	curl(m.t, admin+view+api+"views")
+	m.prints("sluice consume sluice.readings --from earliest -n 1 -b "+bootstrap+" | grep -c 21.5", "1")
+	const report = `{"name": "depot", "id": "1", "next_report_seconds": 3600, "alarms": ["the disk is full"]}`
+	m.sh("echo '" + report + "' | sluice produce sluice.gateways --key depot/1 -b " + bootstrap)
+	curl(m.t, admin+api+"alerts/list | grep -F 'the disk is full'")
+	m.sh("systemctl is-enabled sluice-backup.timer && systemctl start sluice-backup")
+	m.sh("sluice backup list /var/lib/sluice-backup | grep ' complete, with .* of history'")
 }
 
 // ofNode is the configuration of node 1 with the id and the addresses of another.

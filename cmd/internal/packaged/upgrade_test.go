@@ -22,7 +22,8 @@ func TestUpgrade(t *testing.T) {
 			m.sh("apt install /earlier/" + release + "/*.deb")
 			m.sh("echo 'rack: cellar' >>/etc/sluice/core.yaml")
 			m.sh("sed -i s/127.0.0.1:8080/127.0.0.1:80/ /etc/sluice/edge.yaml")
-			configured, version := m.sh("cat /etc/sluice/*.yaml"), m.sh("sluice version")
+			const edited = "cat /etc/sluice/core.yaml /etc/sluice/edge.yaml"
+			configured, version := m.sh(edited), m.sh("sluice version")
 			m.sh("systemctl start sluice sluice-edge")
 			healthy(t, "127.0.0.1:9644", "127.0.0.1:80")
 			publish(t, "1")
@@ -37,7 +38,7 @@ func TestUpgrade(t *testing.T) {
 			if now := m.sh("sluice version"); now == version {
 				t.Errorf("%s is still installed", version)
 			}
-			if m.sh("cat /etc/sluice/*.yaml") != configured {
+			if m.sh(edited) != configured {
 				t.Error("the user's configuration is gone")
 			}
 			healthy(t, "127.0.0.1:9644", "127.0.0.1:80")
@@ -55,12 +56,19 @@ func TestUpgrade(t *testing.T) {
 			}
 			publish(t, "5")
 			m.sh("systemctl start sluice-bridge")
+			const anonymous = "curl http://127.0.0.1:8090/api/v1/devices"
+			if release == "544e558" { // the earlier ones may reject today's bridge.yaml
+				curl(t, anonymous)
+			}
 			const bridgePID = "systemctl show -p MainPID sluice-bridge"
 			before := m.sh(bridgePID)
 			m.sh(page.command("apt install ./sluice_"))
 			healthy(t, "127.0.0.1:9644", "127.0.0.1:8090")
 			if m.sh(bridgePID) == before {
 				t.Error("the upgrade did not restart the bridge")
+			}
+			if release == "544e558" {
+				curl(t, anonymous) // the upgrade has added no login
 			}
 			if _, err := m.try("systemctl is-active sluice-connect"); err == nil {
 				t.Error("the upgrade started a service that was not running")

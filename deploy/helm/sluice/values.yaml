@@ -70,8 +70,16 @@ gateway:
 
 # The bridge serves the dashboard on port 8090, keeps the history and evaluates alerts.
 bridge:
-  enabled: false
-  # The replicas share the evaluation of alerts, and with config.history.location the history, but not login sessions.
+  # true, false or auto. With auto, a new release has a bridge, and an upgrade does not add one.
+  enabled: auto
+  # Require a login, with the user admin and a generated password in the Secret RELEASE-admin: true, false or auto. With
+  # auto, an upgrade does not add a login to a running bridge. config.dashboard.login replaces this login.
+  login: auto
+  # Your own Secret for that login, with the keys username (admin) and password. Use it with tools that only render the
+  # chart, such as Argo CD: they would generate a new password each time.
+  loginSecret: ""
+  # The replicas share the evaluation of alerts, and with config.history.location the history, but not login sessions,
+  # or logins that are created on the dashboard.
   replicas: 1
   # The volume for the history; null disables the history. It must be larger than config.history.bytes (4 GiB).
   storage: {size: 5Gi, class: ""}
@@ -80,7 +88,7 @@ bridge:
     limits: {memory: 1Gi}
   # Additional fields of the pod spec.
   pod: {}
-  # The type and the annotations of the Service. Set config.dashboard.login before you expose it.
+  # The type and the annotations of the Service. Set config.dashboard.tls before you expose it.
   service: ClusterIP
   serviceAnnotations: {}
   # A Secret with passwords, certificates or keys that config refers to. It is mounted at /etc/sluice/secret.

@@ -1,7 +1,7 @@
 {{/*
 The ConfigMap, StatefulSet and Service of the bridge or the connectors, which are Kafka clients of the cluster.
 The argument is a dict: root, name (the component and its key in the values), args, config (default settings), port,
-portName, scheme (of the health check) and stopSeconds.
+portName, scheme (of the health check), stopSeconds and optionally loginSecret.
 */}}
 {{- define "sluice.client" -}}
 {{- $root := .root }}
@@ -13,7 +13,7 @@ portName, scheme (of the health check) and stopSeconds.
 {{- if ($root.Values.schemaRegistry).enabled }}
 {{- $_ := set $config "schemaRegistry" (dict "urls" (list (include "sluice.registry" $root))) }}
 {{- end }}
-{{- $config = mergeOverwrite $config (deepCopy $values.config) }}
+{{- $config = mergeOverwrite $config ($values.config | default dict | deepCopy) }}
 {{- $files := merge (dict (print .name ".yaml") (toYaml $config)) $values.files }}
 apiVersion: v1
 kind: ConfigMap
@@ -66,8 +66,11 @@ spec:
           securityContext: {{- include "sluice.containerSecurity" . | nindent 12 }}
           volumeMounts:
             - {name: config, mountPath: /etc/sluice/config, readOnly: true}
-            {{- if $values.storage }}
+            {{- if or $values.storage .loginSecret }}
             - {name: data, mountPath: /var/lib/sluice}
+            {{- end }}
+            {{- if .loginSecret }}
+            - {name: login, mountPath: /etc/sluice/login, readOnly: true}
             {{- end }}
             {{- if $values.secret }}
             - {name: secret, mountPath: /etc/sluice/secret, readOnly: true}
@@ -78,6 +81,14 @@ spec:
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
+        {{- with .loginSecret }}
+        - name: login
+          secret: {secretName: {{ . }}, defaultMode: 0440}
+        {{- if not $values.storage }}
+        - name: data # for the users file
+          emptyDir: {}
+        {{- end }}
+        {{- end }}
         {{- with $values.secret }}
         - name: secret
           secret: {secretName: {{ . }}, defaultMode: 0440}
@@ -98,6 +109,9 @@ metadata:
   {{- include "sluice.annotations" $values.serviceAnnotations }}
 spec:
   type: {{ $values.service }}
+  {{- if .loginSecret }}
+  sessionAffinity: ClientIP # a session is valid only on the replica that created it
+  {{- end }}
   selector: {{- include "sluice.selector" $component | nindent 4 }}
   ports:
     - {name: {{ .portName }}, port: {{ .port }}, targetPort: {{ .portName }}}

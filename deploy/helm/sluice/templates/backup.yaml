@@ -4,13 +4,14 @@
 {{- if .Values.tls.secret }}{{ $args = append $args "--tls-ca=/etc/sluice/tls/ca.crt" }}{{ end }}
 {{- $pod := dict "restartPolicy" "Never" }}
 {{- $claim := "" }}
-{{- if and (.Values.bridge).enabled .Values.bridge.storage }}
-{{- $history := dig "history" "location" "" .Values.bridge.config }}
+{{- if and (include "sluice.hasBridge" .) .Values.bridge.storage }}
+{{- $config := .Values.bridge.config | default dict }}
+{{- $history := dig "history" "location" "" $config }}
 {{- if not (contains "://" $history) }}
 {{- /* The history is on the first bridge's volume, which only pods on that machine can mount. */}}
 {{- $bridge := printf "%s-bridge-0" .Release.Name }}
 {{- $claim = print "data-" $bridge }}
-{{- $history = $history | default (print (dig "data" "/var/lib/sluice/bridge" .Values.bridge.config) "/history") }}
+{{- $history = $history | default (print (dig "data" "/var/lib/sluice/bridge" $config) "/history") }}
 {{- $near := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (dict "statefulset.kubernetes.io/pod-name" $bridge)) }}
 {{- $_ := set $pod "affinity" (dict "podAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $near))) }}
 {{- end }}

@@ -26,12 +26,20 @@ spec:
         ca: {secret: {name: {{ .Values.tls.secret }}, key: ca.crt}}
         serverName: {{ .Release.Name }}.{{ .Release.Namespace }}.svc
         {{- end }}
-    {{- if and (.Values.bridge).enabled ((((.Values.bridge).config).dashboard).tls).cert }}
-    - port: dashboard-tls
-      scheme: https
+    {{- $port := include "sluice.dashboardPort" . }}
+    {{- if and (include "sluice.hasBridge" .) (ne $port "http") }}
+    - port: {{ $port }}
       relabelings: {{- include "sluice.relabelings" . | nindent 8 }}
+      {{- with include "sluice.loginSecret" . }}
+      basicAuth:
+        username: {name: {{ . }}, key: username}
+        password: {name: {{ . }}, key: password}
+      {{- end }}
+      {{- if eq $port "dashboard-tls" }}
+      scheme: https
       tlsConfig:
         ca: {secret: {name: {{ .Values.bridge.secret | quote }}, key: ca.crt}}
         serverName: {{ .Release.Name }}-bridge.{{ .Release.Namespace }}.svc
+      {{- end }}
     {{- end }}
 {{- end }}
