@@ -13,12 +13,8 @@ import (
 )
 
 // pilotCommands returns the shell commands of the tutorial's path for one machine.
-func pilotCommands(t *testing.T) (commands []string) {
-	page, err := os.ReadFile("../../docs/start/secure-pilot.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, text, _ := strings.Cut(string(page), "\n## 1b.")
+func pilotCommands(page string) (commands []string) {
+	_, text, _ := strings.Cut(page, "\n## 1b.")
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(text, -1) {
 		commands = append(commands, strings.Split(strings.ReplaceAll(block[1], "\\\n", ""), "\n")...)
 	}
@@ -50,11 +46,13 @@ func background(t *testing.T, args []string) (awaitReady func()) {
 }
 
 // The commands run as the page has them, except that ports are free ones and a file replaces the password prompt.
+// The main tasks of the manual then run against this pilot.
 func TestSecurePilotTutorial(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("the tutorial needs curl")
 	}
-	commands, password := pilotCommands(t), write(t, "secret")
+	pages := documents(t)
+	commands, password := pilotCommands(pages["docs/start/secure-pilot.md"]), write(t, "secret")
 	if len(commands) != 16 {
 		t.Fatalf("the page has %d commands, and says 16", len(commands))
 	}
@@ -65,7 +63,7 @@ func TestSecurePilotTutorial(t *testing.T) {
 	for _, command := range commands {
 		command, _, isServer := strings.Cut(s.remap(command), " 2>")
 		command, output, _ := strings.Cut(command, " >")
-		args := strings.Fields(strings.ReplaceAll(command, "'", ""))[1:]
+		args := argsOf(command)
 		if isServer {
 			starting = append(starting, background(t, args))
 			continue
@@ -86,7 +84,7 @@ func TestSecurePilotTutorial(t *testing.T) {
 			if out, err := curl.CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v: %s", command, err, out)
 			}
-		case is("sluice init"), is("sluice edge join"):
+		case is("sluice init"), is("sluice-edge join"):
 			ok(t, "", args...)
 			s.remapFiles()
 		case is("sluice user add"):
@@ -105,7 +103,7 @@ func TestSecurePilotTutorial(t *testing.T) {
 			ok(t, "", args...)
 		}
 	}
-	const api, chart = "https://127.0.0.1:8090/api/v1/", "history?zone=north&measure=temperature"
+	const api, chart = pilotAPI, "history?zone=north&measure=temperature"
 	adminPassword := strings.TrimSpace(s.read("person/admin.password"))
 	s.awaitPage(api+chart, "admin", adminPassword, "21.5")
 	s.awaitPage(api+chart, "alice", "secret", "alice has no role")
@@ -115,4 +113,12 @@ func TestSecurePilotTutorial(t *testing.T) {
 		t.Fatalf("grant a role: %d %s", code, text)
 	}
 	s.awaitPage(api+chart, "alice", "secret", "21.5")
+
+	p := &pilot{s, pages, adminPassword}
+	device := p.connect("device", strings.TrimSpace(s.read("gateway/device.password")))
+	p.firstDevice(device)
+	p.nameDevice(device)
+	p.queryAndExport()
+	p.sendCommand()
+	p.backUpAndCheck()
 }
