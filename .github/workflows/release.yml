@@ -31,7 +31,7 @@ jobs:
           cache: false
       - name: Check that the tag is the changelog's version
         run: test "v$(deploy/package/version.sh | tr '~' -)" = "$GITHUB_REF_NAME"
-      - run: make release
+      - run: IMAGE=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/sluice make release
       - name: Push the image and the chart
         run: |
           registry=ghcr.io/${GITHUB_REPOSITORY_OWNER,,} version=${GITHUB_REF_NAME#v}
