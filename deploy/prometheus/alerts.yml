@@ -85,7 +85,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Free disk space on core node {{ $labels.instance }} has fallen to its reserve.
-          description: If the disk fills up, the node's replicas stop. Producers are blocked when a majority of a partition's replicas is low on space. Free up space, shorten the retention of large topics, or add a node.
+          description: If the disk fills up, the node's replicas stop. Producers are blocked when at least half of a partition's replicas are low on space. Free up space, shorten the retention of large topics, or add a node.
 
       # The long "for" ignores the copying of a replica. A value of 0 means that the disk has not been checked yet.
       - alert: SluiceDiskFillsUp

@@ -75,7 +75,7 @@ type Core struct {
 	Log            conf.Log       `yaml:"log"`
 	SchemaRegistry SchemaRegistry `yaml:"schemaRegistry"`
 	Enrolment      Enrolment      `yaml:"enrolment"`
-	// Kafka broker settings, such as `transaction.max.timeout.ms`. [Differences from Kafka](kafka-differences.md) lists
+	// Kafka broker settings, such as `transaction.max.timeout.ms`. [Broker settings](broker-settings.md) lists
 	// the accepted ones. Use the same values on all nodes.
 	Properties Properties `yaml:"properties,omitempty"`
 }
