@@ -45,6 +45,9 @@ func (g *Group) beginDispute(a *raft.AppendEntriesRequest, common commit, cause 
 	if !errors.Is(cause, ErrContradicts) {
 		return cause
 	}
+	if a.Term < g.term() { // the leader was deposed during the comparison, and the library will reject its request
+		return nil
+	}
 	g.lineage.dispute = &dispute{term: a.Term, common: common, cause: cause}
 	err := g.resolveDispute(a)
 	if errors.Is(err, errDisputed) {

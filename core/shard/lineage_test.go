@@ -141,6 +141,18 @@ func TestMajorityKeepsCommittedEntriesAgainstOneReplica(t *testing.T) {
 	c.leader().mustPut("after")
 }
 
+// A replica can stall while it compares a request, win an election meanwhile, and then find its own newer entry.
+func TestLeaderDeposedDuringTheComparisonIsNotDisputed(t *testing.T) {
+	c := newCluster(t, 3, nil)
+	leader := c.leader()
+	leader.mustPut("newer")
+	late := &raft.AppendEntriesRequest{Term: leader.group.term() - 1}
+	err := leader.group.beginDispute(late, commit{}, ErrContradicts)
+	if err != nil {
+		t.Errorf("the request of a deposed leader gives %v", err)
+	}
+}
+
 // appendOffline appends a command to the log of a stopped replica.
 func (m *member) appendOffline(term uint64, command string) {
 	log, err := raftlog.Open(m.disk, path.Join(m.node.dir(testShard), logDir), logOptions)
