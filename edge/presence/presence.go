@@ -45,8 +45,8 @@ type Tracker struct {
 	changed wait.Notifier
 
 	// Owned by the caller of Pending and Reported.
-	file       *statefile.File
-	fileFailed bool
+	file    *statefile.File
+	fileErr error
 
 	mu        sync.Mutex
 	devices   map[string]*device

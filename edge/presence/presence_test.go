@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"sluice/core/devicemsg"
 	"sluice/core/vfs"
+	"sluice/edge/internal/replicated"
 )
 
 // The core's clock is decades ahead of the gateway's, which shows the year 2000 in a bubble.
@@ -117,6 +119,19 @@ func TestCrashClosesWhatMayHaveBeenReported(t *testing.T) {
 		tracker.Stop()
 		expect(t, tracker, 0, "back offline 1m1s")
 	})
+}
+
+func TestOnlyAReplacedServerStopsReporting(t *testing.T) {
+	for cause, want := range map[error][]string{syscall.ENOSPC: {"late online 0s"}, replicated.ErrDeposed: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			fs := vfs.NewFault(vfs.NewMem())
+			tracker := open(t, fs)
+			fs.SetHook(func(vfs.Op, string) error { return cause })
+			tracker.Connect("late", "")
+			expect(t, tracker, time.Second, want...)
+			expect(t, tracker, time.Second)
+		})
+	}
 }
 
 func TestMaxDevices(t *testing.T) {

@@ -1,9 +1,11 @@
 package presence
 
 import (
+	"errors"
 	"time"
 
 	"sluice/core/devicemsg"
+	"sluice/edge/internal/replicated"
 	"sluice/edge/statefile"
 )
 
@@ -57,6 +59,9 @@ func (t *Tracker) Pending(limit int) []devicemsg.Presence {
 	}
 	t.mu.Unlock()
 	t.store(changes)
+	if errors.Is(t.fileErr, replicated.ErrDeposed) { // the successor would never report these devices as offline
+		return nil
+	}
 	return records
 }
 
@@ -91,11 +96,11 @@ func (t *Tracker) store(changes statefile.Changes) {
 		return
 	}
 	err := t.file.Commit(changes)
-	if err != nil && !t.fileFailed {
+	if err != nil && t.fileErr == nil {
 		t.o.Logger.Warn("cannot save the list of online devices; after a crash, their presence would be unknown",
 			"error", err)
 	}
-	t.fileFailed = err != nil
+	t.fileErr = err
 }
 
 // Refresh reports all tracked devices again. stale says that the topic may have outdated records, as after a restore.
