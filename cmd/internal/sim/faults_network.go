@@ -102,7 +102,11 @@ func (f *fault) slowLink() {
 // narrowLink lets heartbeats through, while entries take up to seconds.
 func (f *fault) narrowLink() {
 	f.target.bytesPerSecond = pick(f.world, 1000, 4000, 16_000)
-	f.hold()
+	if f.replicated != nil && f.target.id != 0 {
+		f.sleep(f.duration) // not as the last fault: no standby can read the gateway's topic through this link
+	} else {
+		f.hold()
+	}
 	f.target.bytesPerSecond = 0
 }
 
