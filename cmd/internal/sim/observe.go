@@ -41,7 +41,7 @@ var alarms = []string{
 	"partition missed a transaction marker", "partition rejected a transaction marker",
 	"leader's log conflicts with this replica", "segment files are missing on all replicas",
 	"all replicas of a shard are empty", "corrupt segment has no intact replica",
-	"tiered objects are shared", "the core has lost records of the gateway's topic",
+	"tiered objects are shared", "the core has lost records of the gateway's topic", "handler panicked",
 }
 
 // damageAlarms begin messages that are justified only on a disk that the simulator has corrupted or replaced.
