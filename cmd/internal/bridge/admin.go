@@ -105,7 +105,8 @@ func usedWithoutLogin(dir string) (bool, error) {
 		if name == adminUsersFile || name == adminPasswordFile {
 			return false, nil
 		}
-		if name != "lost+found" && !strings.HasPrefix(name, ".") { // a new volume may have these
+		// A new volume may have the first two. A restore writes only the history, and must not remove a site's login.
+		if name != "lost+found" && !strings.HasPrefix(name, ".") && name != "history" {
 			used = true
 		}
 	}

@@ -75,8 +75,10 @@ func TestAdminLoginInAUsedDirectory(t *testing.T) {
 		want        bool
 	}{
 		{"auto", "lost+found", true},
-		{"auto", "history", false},
-		{"always", "history", true},
+		{"auto", "history", true}, // restored to a new host
+		{"auto", "history.lock", false},
+		{"auto", "history.db", false},
+		{"always", "history.lock", true},
 		{"never", "lost+found", false},
 	} {
 		data := t.TempDir()
