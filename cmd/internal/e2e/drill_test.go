@@ -87,7 +87,7 @@ func TestDisasterDrillWithPostgres(t *testing.T) {
 	d.awaitEachReadingOnce()
 	wait(t, "the ledger is consistent", d.checkLedger)
 	d.checkReadingsTopic()
-	d.manual("sluice backup /mnt/backup/city-2 --profile admin --keep 30")
+	d.manual("sluice backup /mnt/backup/city-2 --profile admin --history /var/lib/sluice-bridge/history --keep 30")
 }
 
 // drill is a site from `sluice init --local`, with a database.
@@ -173,7 +173,9 @@ func (d *drill) manual(command string) {
 	if !strings.Contains(d.read(filepath.Join(root(d.T), "docs", "operate", "restore.md")), command) {
 		d.Fatalf("docs/operate/restore.md lacks the command %q", command)
 	}
-	command = strings.NewReplacer("sluice ", "", "/mnt/backup/city", d.path("backup/data")).Replace(command)
+	history := regexp.MustCompile(`--history (\S+)`).FindStringSubmatch(d.read(d.path("backup/backup.env")))[1]
+	command = strings.NewReplacer("sluice ", "", "/mnt/backup/city", d.path("backup/data"),
+		"/var/lib/sluice-bridge/history", history).Replace(command)
 	command = strings.Replace(command, "--profile admin", "--profile new", 1) // the drill keeps its ports
 	if before, after, ok := strings.Cut(command, " --profile new"); ok {
 		d.Log(d.admin(before + after))
