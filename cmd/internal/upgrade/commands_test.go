@@ -4,9 +4,11 @@ package upgrade
 
 import (
 	"os/exec"
+	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -66,6 +68,10 @@ var (
 
 func helpOf(t *testing.T, program string, command []string) help {
 	t.Helper()
+	me, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
 	h, section := help{flags: map[string]string{}}, ""
 	for line := range strings.Lines(run(t, program, append(slices.Clone(command), "--help")...)) {
 		line = strings.TrimRight(line, "\n")
@@ -82,7 +88,8 @@ func helpOf(t *testing.T, program string, command []string) help {
 				if duration, err := conf.ParseDuration(d[1]); err == nil && m[3] == "duration" {
 					d[1] = duration.String() // 825d is 19800h
 				}
-				if d[1] != "[]" && d[1] != "0s" { // a help text may omit a default that is the zero value
+				// A help text may omit a default that is the zero value, and describe one that is the user's name.
+				if d[1] != "[]" && d[1] != "0s" && (m[2] != "by" || d[1] != strconv.Quote(me.Username)) {
 					value += " = " + strings.ReplaceAll(d[1], filepath.Dir(program), "")
 				}
 			}
