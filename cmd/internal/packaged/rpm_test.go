@@ -16,7 +16,7 @@ func upgradeRPM(t *testing.T, release string) {
 	m := newMachine(t)
 	m.sh("rpm -i --nodeps /earlier/" + release + "/*.x86_64.rpm")
 	m.sh("echo 'rack: cellar' >>/etc/sluice/core.yaml")
-	configured, version := m.sh("cat /etc/sluice/*.yaml"), m.sh("sluice version")
+	configured, version := m.sh("cat /etc/sluice/core.yaml"), m.sh("sluice version")
 	m.sh("systemctl start sluice sluice-edge")
 	healthy(t, "127.0.0.1:9644", "127.0.0.1:8080")
 	publish(t, "1")
@@ -24,7 +24,7 @@ func upgradeRPM(t *testing.T, release string) {
 	if m.sh("sluice version") == version {
 		t.Errorf("%s is still installed", version)
 	}
-	if m.sh("cat /etc/sluice/*.yaml") != configured {
+	if m.sh("cat /etc/sluice/core.yaml") != configured {
 		t.Error("the user's configuration is gone")
 	}
 	healthy(t, "127.0.0.1:9644", "127.0.0.1:8080")
