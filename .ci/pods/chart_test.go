@@ -149,7 +149,7 @@ func (o object) write(t *testing.T, dir string) {
 	}
 }
 
-// TestFieldsOfPods: what people set stands above the chart's own fields, for nodes, gateways and the bridge.
+// TestFieldsOfPods: users' values override the chart's own fields, for nodes, gateways and the bridge.
 func TestFieldsOfPods(t *testing.T) {
 	const registry, time = "pod.imagePullSecrets[0].name=registry", "pod.terminationGracePeriodSeconds=300"
 	objects := render(t, registry, time, "bridge."+registry, "bridge."+time,
