@@ -149,10 +149,7 @@ func (m *metadata) answer() {
 
 // nodes lists the nodes that can be reached.
 func (m *metadata) nodes() {
-	for _, n := range m.image.Nodes() {
-		if n.Fenced || m.b.ctl.Groups().Gone(n.ID) {
-			continue
-		}
+	for _, n := range m.b.listedNodes(m.image) {
 		at, ok := m.b.endpoint(&n, m.request.Conn.ListenerName)
 		if !ok {
 			m.elsewhere = append(m.elsewhere, n.ID)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sluice/core/vfs"
 )
@@ -70,4 +71,36 @@ func TestNodeWithStalledDiskKeepsUnreplicatedShards(t *testing.T) {
 	if leader, _, ok := victim.ctl.LeaderOf(victim.ctl.Image().Topic("single").Partitions[p].Shard); !ok {
 		t.Errorf("node %d no longer names itself as the leader", leader)
 	}
+	if got := listedBy(victim); !slices.Contains(got, int32(victim.id)) {
+		t.Errorf("node %d lists only the nodes %v", victim.id, got)
+	}
+}
+
+func listedBy(n *testNode) (ids []int32) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Version, req.Topics = 12, []kmsg.MetadataRequestTopic{}
+	for _, b := range ask[*kmsg.MetadataResponse](dialRaw(n.t, n.kafka), req).Brokers {
+		ids = append(ids, b.NodeID)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// A node that waits for its disk never learns that a fenced node is back. Its clients must still find that node.
+func TestNodeWithStalledDiskSendsClientsElsewhere(t *testing.T) {
+	t.Parallel()
+	c := startClusterWith(t, 3, func(n *testNode) { n.fs = vfs.NewFault(n.fs) })
+	c.create("orders", 1, nil)
+	victim, stopped := c.nodes[1], c.nodes[2]
+	if err := stopped.stop(); err != nil {
+		t.Fatal(err)
+	}
+	c.await("the stopped node is fenced", func() bool {
+		n, _ := victim.ctl.Image().Node(stopped.id)
+		return n.Fenced
+	})
+	defer stallDisk(victim)()
+	c.client(kgo.DisableIdempotentWrite()).Produce(t.Context(), &kgo.Record{Topic: "orders"}, nil)
+	c.await("the stall is detected", victim.ctl.Groups().DiskStalled)
+	c.await("it lists the other nodes", func() bool { return slices.Equal(listedBy(victim), []int32{1, 3}) })
 }
