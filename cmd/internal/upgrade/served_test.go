@@ -28,7 +28,7 @@ func TestServed(t *testing.T) {
 		b.create()
 		bridge := b.bridge(old, page)
 		b.write("first")
-		was := b.offer(old, page)
+		was := b.settledOffer(old, page)
 		bridge.stop()
 		b.gateway.stop()
 		b.core.stop()
@@ -66,8 +66,27 @@ func (b *box) bridge(r release, page string) *process {
 	return launch(b.t, "sluice bridge serves", b.t.TempDir(), r.program("sluice"), "bridge", "--core", b.core.kafka, "--page", page)
 }
 
+// lastError matches the fields that remain after any passing error.
+var lastError = regexp.MustCompile(`(?i) status .*\.last_?error$`)
+
 // unset is the kind of a JSON value that is null.
 const unset = "null"
+
+// settledOffer is the offer without the fields that appear only while the bridge starts or has a fault.
+func (b *box) settledOffer(r release, page string) (offer map[string]string) {
+	b.t.Helper()
+	wait(b.t, "the bridge has started", func() error {
+		offer = b.offer(r, page)
+		for _, field := range []string{"page status .alerts.starting", "page status .faults"} {
+			if offer[field] != "" {
+				return fmt.Errorf("%s is set", field)
+			}
+		}
+		return nil
+	})
+	maps.DeleteFunc(offer, func(what, _ string) bool { return lastError.MatchString(what) })
+	return offer
+}
 
 // offer is what the running processes serve, each with its kind.
 func (b *box) offer(r release, page string) map[string]string {
