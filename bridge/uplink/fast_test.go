@@ -84,7 +84,7 @@ func TestFastLinkDoesNotAlternate(t *testing.T) {
 
 func TestGapOnAFastLink(t *testing.T) {
 	const ms = time.Millisecond
-	for rate, want := range map[float64]time.Duration{20: 0, 200: fastGap, 2000: fastGap, 5000: 28 * ms, 20_000: gapMax} {
+	for rate, want := range map[float64]time.Duration{20: 0, 200: fastGap, 2000: fastGap, 5000: 36 * ms, 20_000: gapMax} {
 		p := pace{rate: rate, lastCut: time.Now()}
 		if got := p.dueFast().Sub(p.lastCut); got != want {
 			t.Errorf("%v records per second: a round every %v, want %v", rate, got, want)

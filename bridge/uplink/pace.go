@@ -24,7 +24,7 @@ const (
 	// second, enough for compression to work.
 	gapMax = 75 * time.Millisecond
 	// fastGap replaces a longer gap on a fast link. Shorter gaps cost CPU time and hardly lower the latency.
-	fastGap = 14 * time.Millisecond
+	fastGap = 18 * time.Millisecond
 	// Above fastRate records per second, fastGap grows in proportion: a busy gateway has no CPU time to spare, and its
 	// small batches would fill the cluster's disks.
 	fastRate = 2500
