@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"text/template"
@@ -35,7 +36,7 @@ const usersTemplate = "# The password of the user \"device\" is in device.passwo
 var templateFiles embed.FS
 
 var templates = template.Must(template.New("").Option("missingkey=error").Funcs(template.FuncMap{
-	"quote": strconv.Quote,
+	"quote": strconv.Quote, "shellQuote": shellQuote,
 	"list": func(items []string) string {
 		quoted := make([]string, len(items))
 		for i, item := range items {
@@ -44,6 +45,22 @@ var templates = template.Must(template.New("").Option("missingkey=error").Funcs(
 		return "[" + strings.Join(quoted, ", ") + "]"
 	},
 }).ParseFS(templateFiles, "templates/*"))
+
+var (
+	shellEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`")
+	plainWord    = regexp.MustCompile(`^[\w./:@+-]+$`)
+)
+
+// shellQuote quotes a text in a way that a shell and systemd read alike.
+func shellQuote(text string) string { return `"` + shellEscapes.Replace(text) + `"` }
+
+// shellWord quotes an argument of a command if that is necessary.
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return shellQuote(text)
+}
 
 // render fills the template of a file in dir. {{call .File NAME}} is the installed path of another file in dir.
 func (g *generator) render(dir, name string, values map[string]any) []byte {
@@ -161,10 +178,16 @@ func (g *generator) connectConfig() []byte {
 	return g.render(connectDir, "connect.yaml", map[string]any{"Data": g.dataDir(connectDir, "sluice-connect")})
 }
 
+// backupConfig quotes the paths in OPTIONS twice: for the assignment, and for splitting its value into arguments.
 func (g *generator) backupConfig() []byte {
+	file := func(name string) string { return shellWord(g.installed(backupDir, name)) }
+	options := []string{
+		"--keep", "30", "--history", shellWord(filepath.Join(g.dataDir(bridgeDir, "sluice-bridge"), "history")),
+		"--tls-ca", file("clients.pem"), "--tls-cert", file("backup.pem"), "--tls-key", file("backup.key"),
+	}
 	return g.render(backupDir, "backup.env", map[string]any{
 		"Data": g.dataDir(backupDir, "sluice-backup"), "Bootstrap": strings.Join(g.addresses(kafkaPort), ","),
-		"Dir": g.installed(backupDir, ""), "History": filepath.Join(g.dataDir(bridgeDir, "sluice-bridge"), "history"),
+		"Options": strings.Join(options, " "),
 	})
 }
 

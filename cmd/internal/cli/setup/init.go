@@ -257,7 +257,8 @@ func (g *generator) print(c *cobra.Command, written []string) error {
 	}
 	fmt.Fprintf(&text, "Keep %s in a safe place: its keys give full access to the cluster.\n", g.path(authorityDir))
 	if len(g.newNodes) > 0 {
-		fmt.Fprintf(&text, "To administer the cluster, run: sluice profile import %s\n", g.path(personDir, profilesFile))
+		fmt.Fprintf(&text, "To administer the cluster, run: sluice profile import %s\n",
+			shellWord(g.path(personDir, profilesFile)))
 	}
 	if g.replicated {
 		text.WriteString("Run each replicated gateway on two or three servers behind a load balancer: " +

@@ -192,13 +192,13 @@ func (g *generator) secretSteps(dir string) []string {
 	switch {
 	case dir == personDir || strings.HasPrefix(dir, nodePrefix):
 		return []string{fmt.Sprintf("The password in %s still gives super user access. Change it:\n"+
-			"    sluice user passwd admin --profile %s", passwordFile, g.path(personDir, profilesFile))}
+			"    sluice user passwd admin --profile %s", passwordFile, shellWord(g.path(personDir, profilesFile)))}
 	case strings.HasPrefix(dir, gatewayPrefix):
 		return []string{
 			fmt.Sprintf("The password in %[1]s is still valid. Write a new one to that file, and run:\n"+
 				"    sluice edge password < %[1]s\n"+
 				"  Put the printed hash in %[2]s, install that file on the gateway, and update the devices.",
-				g.path(dir, "device.password"), g.path(dir, "users.yaml")),
+				shellWord(g.path(dir, "device.password")), g.path(dir, "users.yaml")),
 			"If a stolen gateway issued device certificates, its data directory contains the key of its device CA. " +
 				"Do not restore that gateway from a backup: add or enrol its devices again.",
 		}
