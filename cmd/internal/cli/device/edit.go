@@ -1,6 +1,7 @@
 package device
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,14 +35,43 @@ func editing(c *cobra.Command, help string, plan editsOf) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			warnings := doubtfulSplits(edits, registry)
 			outcomes, err := registry.Edit(ctx, kafka, cli.LocalUser(), edits, *dryRun)
 			if outcomes == nil {
 				return err
+			}
+			for _, text := range warnings {
+				c.PrintErrln("warning:", text)
 			}
 			return errors.Join(err, cli.Print(c, outcomes, func(t *cli.Table) { printOutcomes(t, outcomes, *dryRun) }))
 		})
 	}
 	return c
+}
+
+// doubtfulSplits warns of each new split_by that is not the field whose values a device was seen to alternate between.
+// Such an edit is allowed, because the device may not have reported enough yet.
+func doubtfulSplits(edits []inventory.Edit, registry *inventory.Registry) (warnings []string) {
+	for _, edit := range edits {
+		field := strings.TrimSpace(edit.Set["split_by"])
+		if field == "" {
+			continue
+		}
+		d, isID := registry.Device(edit.Device)
+		if !isID {
+			d, _ = registry.Find(edit.Device) // a new device has not reported
+		}
+		if field == d.SplitBy || field == d.Seen.Identifier {
+			continue
+		}
+		advice := "check its spelling and case"
+		if d.Seen.Identifier != "" {
+			advice = fmt.Sprintf("did you mean %q?", d.Seen.Identifier)
+		}
+		warnings = append(warnings, fmt.Sprintf("split_by: the messages of %q have not shown alternating values of %q, "+
+			"and those without that field are not split: %s", cmp.Or(d.Name, edit.Device), field, advice))
+	}
+	return warnings
 }
 
 func printOutcomes(t *cli.Table, outcomes []inventory.Outcome, dryRun bool) {
