@@ -40,6 +40,18 @@ func (h *hook) got() string {
 	return strings.Join(h.requests, "\n")
 }
 
+// awaitAudit returns the audit trail once it has some texts. A response waits only briefly for its entry.
+func (s *secured) awaitAudit(texts ...string) (trail string) {
+	s.Helper()
+	for _, text := range texts {
+		s.await(text+" in the audit trail", func() bool {
+			trail = s.expect("ana", "GET /api/v1/audit", http.StatusOK)
+			return strings.Contains(trail, text)
+		})
+	}
+	return trail
+}
+
 func TestChannelKeepsItsSecret(t *testing.T) {
 	s, h := newSecured(t), newHook(t)
 	s.run()
@@ -61,14 +73,14 @@ func TestChannelKeepsItsSecret(t *testing.T) {
 	responses += s.expect("ana", `POST /api/v1/recipients/test {"name":"night"}`, http.StatusBadGateway, "no use for")
 	responses += s.expect("ana", "GET /api/v1/recipients", http.StatusOK, "no use for")
 	responses += s.expect("ana", "GET /api/v1/channels", http.StatusOK, `"has_secret":true`)
-	responses += s.expect("ana", "GET /api/v1/audit", http.StatusOK, "pager (channel) saved", "(replaced)")
+	responses += s.awaitAudit("pager (channel) saved", "(replaced)", "/api/v1/recipients/test")
 	responses += s.expect("ana", "GET /status", http.StatusOK, "night")
 	if strings.Contains(responses, "swordfish") {
 		t.Errorf("a response has the secret: %s", responses)
 	}
 	s.expect("ana", `POST /api/v1/recipients {"name":"night","channel":"pager","language":"fr","version":1}`,
 		http.StatusOK)
-	s.expect("ana", "GET /api/v1/audit", http.StatusOK, "night (night) changed; language: ")
+	s.awaitAudit("night (night) changed; language: ")
 	s.expect("bob", "GET /api/v1/channels", http.StatusForbidden)
 	if list := s.expect("bob", "GET /api/v1/recipients", http.StatusOK, "night"); strings.Contains(list, "pager") {
 		t.Errorf("an operator gets %s", list)
