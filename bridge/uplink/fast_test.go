@@ -36,8 +36,9 @@ func TestOnlyAFastLinkTradesBytesForLatency(t *testing.T) {
 			if c.pace == paceBytes && got.bytes > saving.bytes*101/100 {
 				t.Errorf("%d bytes, want %d", got.bytes, saving.bytes)
 			}
-			if c.pace == paceLatency && got.latency > saving.latency/2 {
-				t.Errorf("median latency %v, want half of %v", got.latency, saving.latency)
+			if c.pace == paceLatency && (got.latency > fastGap/2 || saving.latency <= fastGap/2) {
+				t.Errorf("median latency %v, and %v when replicated; want only the first within %v",
+					got.latency, saving.latency, fastGap/2)
 			}
 		})
 	}
