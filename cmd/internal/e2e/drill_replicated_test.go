@@ -24,14 +24,16 @@ type replicatedGateway struct {
 	accepted []string
 }
 
-// replicatedPorts are the HTTPS ports by server.
-var replicatedPorts = map[int]int{2: 8463, 3: 8483}
+// replicatedHTTPS are the addresses by server. The third does not keep 8483, which is the MQTT port of another worker.
+var replicatedHTTPS = map[int]string{2: port(8463), 3: port(8464)}
 
 func (s *wholeSite) addReplicatedGateway() *replicatedGateway {
 	g := &replicatedGateway{wholeSite: s}
 	s.run(s.sluice, "init", s.dir, "--gateways", "dc=127.0.0.1", "--replicated")
 	s.admin("topic create mqtt.dc -p 1")
-	for server := range replicatedPorts {
+	third := s.path(g.file(3))
+	noError(s.T, os.WriteFile(third, []byte(strings.Replace(s.read(third), ":8483", ":8464", 1)), 0o600))
+	for server := range replicatedHTTPS {
 		s.configure(g.file(server), "routing: [{filter: '#', topic: mqtt.dc}]\nreport: {interval: 1s}\n")
 		g.start(server)
 	}
@@ -53,8 +55,8 @@ func (g *replicatedGateway) send() (active int) {
 	g.Helper()
 	text := fmt.Sprintf(`{"note":"number %d"}`, len(g.accepted))
 	wait(g.T, "a server of the replicated gateway accepts a message", func() (err error) {
-		for server, https := range replicatedPorts {
-			_, refused := g.request("POST", port(https)+"/v1/ingest/notes", "device", "gateway-dc/device.password", text)
+		for server, https := range replicatedHTTPS {
+			_, refused := g.request("POST", https+"/v1/ingest/notes", "device", "gateway-dc/device.password", text)
 			if refused == nil {
 				active = server
 				return nil
@@ -74,7 +76,7 @@ func (g *replicatedGateway) loseActiveServer() {
 	noError(g.T, os.RemoveAll(g.path(fmt.Sprint("gateway-dc/data-", lost))))
 	g.check()
 	g.start(lost)
-	http := replicatedPorts[lost] - 8443 + 8080 + offset
+	http := 8080 + 20*(lost-1) + offset
 	g.expect(fmt.Sprintf(`dc is replicated: active \S+; standby \S+:%d\n`, http), g.admin, "gateways")
 }
 
