@@ -89,7 +89,8 @@ func TestHouseholdIsErasedAfterItsRecordsHaveExpired(t *testing.T) {
 		cache, err := os.ReadFile(filepath.Join(m.dir, "dashboard.bin"))
 		return err == nil && !bytes.Contains(cache, []byte("flat/7"))
 	})
-	if _, trail := httpGet(t, m.url+"/api/v1/audit"); !has("request 114")(trail) || has("flat/7")(trail) {
+	trail := awaitBody(t, m.url+"/api/v1/audit", "request 114")
+	if has("flat/7")(trail) {
 		t.Errorf("the audit trail is %s", trail)
 	}
 	m.stop()

@@ -133,6 +133,8 @@ var _ = job("replace a sensor", func(r *room) {
 	r.publish("tank-b", "city/works/level/tank-b", "7")
 	r.open("history?zone=works&device=tank-a") // as a notification links to it
 	r.sees("Level 41")
+	// The dialog searches only once.
+	r.until("fetch('api/v1/inventory/devices?select=place=works').then((r) => r.json()).then((l) => l.total === 2)")
 	r.press("Replace")
 	r.fill("New hardware", "tank-")
 	r.press("tank-b")
