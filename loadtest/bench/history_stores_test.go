@@ -323,7 +323,8 @@ func installVictoria(ctx context.Context) (string, error) {
 		return program, nil
 	}
 	const module = "github.com/VictoriaMetrics/VictoriaMetrics"
-	requirement := "module peer\n\nrequire " + module + " v" + victoriaVersion + "\n"
+	// Without a go line, Go loads all earlier versions' requirements, of which one does not exist.
+	requirement := "module peer\n\ngo 1.26.6\n\nrequire " + module + " v" + victoriaVersion + "\n"
 	err = errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "go.mod"), []byte(requirement), 0o644))
 	if err != nil {
 		return "", fmt.Errorf("install %s: %w", victoriaName, err)
