@@ -71,6 +71,9 @@ func (u *Uplink) reachable() {
 	u.offline = false
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if u.repeats["unreachable"].After(u.status.Reached) {
+		u.o.Logger.Info("uplink reaches the cluster again")
+	}
 	u.status.Rejected, u.status.Reached = "", time.Now()
 }
 
