@@ -98,6 +98,7 @@ func (p published) sizing() string {
 		tableLine(city, "Cores per node", cores(float64(cityRate)/nodeCount, "gateways", cpuPerMessage)) +
 		tableLine("", "Disk per node and day", daily(cityRate, "gateways", nodeDisk)) +
 		tableLine(site, "Cores per node", cores(siteRate, "path-200", nodeCPU)) +
+		tableLine("", "Disk per node and day", daily(siteRate, "path-200", nodeDisk)) +
 		tableLine("", "Cores of the gateway", cores(siteRate, "path-200", gatewayCPU)) +
 		tableLine("", "Buffer per day offline", daily(siteRate, "path-200", bufferBytes)) +
 		tableLine("", "Uplink per day", daily(siteRate, "path-200", uplinkBytes))

@@ -56,7 +56,7 @@ func TestDerivedFigures(t *testing.T) {
 		"full rate | 90,000 acks/s | NATS: 30,000 acks/s; with fsync: 20,000 acks/s |\n",
 		"120 devices each | Cores per node | 0.40 |\n", "node and day | 43.2 GB |\n",
 		"10,000 devices | Cores per node | 0.05 |\n", "the gateway | 0.20 |\n",
-		"offline | 1.80 GB |\n", "Uplink per day | 3.60 GB |\n",
+		"node and day | 2.88 GB |\n", "offline | 1.80 GB |\n", "Uplink per day | 3.60 GB |\n",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)

@@ -155,7 +155,7 @@ var pageFigures = map[string][]figure{
 	"log-reconnect":   {fleetDevices, reconnectTime},
 	"path-rate":       {messages, memory},
 	"path-2000":       {median, slowest, cpuPerMessage},
-	"path-200":        {median, nodeCPU, gatewayCPU, bufferBytes, uplinkBytes},
+	"path-200":        {median, nodeCPU, gatewayCPU, nodeDisk, bufferBytes, uplinkBytes},
 	"path-20":         {median},
 	"path-history":    {messages},
 	"produce-1k":      {megabytes},
