@@ -84,7 +84,7 @@ func (l *loader) combine(all []*series, hints *storage.SelectHints) (out []stora
 	}
 	totals := make([]total, len(groups)*steps)
 	for i, s := range all {
-		err := l.load(s.batch)
+		err := l.load(s.batch, l.points) // the engine has not seen them
 		if err != nil {
 			return nil, err
 		}

@@ -66,11 +66,11 @@ type batch struct {
 	texts []map[string]float64
 }
 
-// divide assigns the series, which are ordered by metric, to batches.
+// divide assigns the series, which are ordered by metric, to batches. These are parts of all.
 func (l *loader) divide(all []*series) (batches []*batch) {
 	var b *batch
 	var samples int64
-	for _, s := range all {
+	for i, s := range all {
 		if b == nil || b.series[0].metric != s.metric || samples >= batchSamples || len(b.series) >= batchSeries {
 			b, samples = &batch{loader: l}, 0
 			batches = append(batches, b)
@@ -82,7 +82,8 @@ func (l *loader) divide(all []*series) (batches []*batch) {
 		} else if l.windows != nil && s.device.isPlain() {
 			every = max(every, l.windows.step)
 		}
-		s.batch, s.index, b.series = b, len(b.series), append(b.series, s)
+		s.batch, s.index = b, len(b.series)
+		b.series = all[i-s.index : i+1]
 		samples += paceGaps + max(0, min(l.to, s.to)-max(l.from, s.from))/every
 	}
 	return batches
@@ -91,18 +92,24 @@ func (l *loader) divide(all []*series) (batches []*batch) {
 // Iterator implements storage.Series.
 func (s *series) Iterator(chunkenc.Iterator) chunkenc.Iterator {
 	l := s.batch.loader
-	if err := l.load(s.batch); err != nil {
+	if err := l.load(s.batch, nil); err != nil {
 		return &iterator{Iterator: chunkenc.NewNopIterator(), err: err}
 	}
 	return newIterator(l.points[s.index])
 }
 
-func (l *loader) load(b *batch) error {
+// load may overwrite spare, which are the points of an earlier batch.
+func (l *loader) load(b *batch, spare [][]point) error {
 	if l.loaded == b {
 		return nil
 	}
 	l.unload()
 	l.points = make([][]point, len(b.series))
+	for i, points := range spare[:min(len(spare), len(b.series))] {
+		if cap(points) <= 2*len(points) { // otherwise the longest series of all batches would add up
+			l.points[i] = points[:0]
+		}
+	}
 	read := l.loadShared
 	if b.series[0].function != nil {
 		read = l.loadAggregates
@@ -318,7 +325,7 @@ func (l *loader) loadTexts(all []*series, selected *selection) (out []storage.Se
 		for range b.series {
 			b.texts = append(b.texts, map[string]float64{})
 		}
-		if err := l.load(b); err != nil {
+		if err := l.load(b, nil); err != nil {
 			return nil, err
 		}
 		l.size.Store(0) // the samples stay in memory

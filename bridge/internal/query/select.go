@@ -302,18 +302,15 @@ func (q querier) Select(
 		return storage.ErrSeriesSet(err)
 	}
 	var texts []*series
-	set := &seriesSet{}
+	numbers := selected.acceptsText("")
 	for _, s := range found {
-		if s.function == nil && (s.text != "" || !selected.acceptsText("")) {
+		if s.function == nil && (s.text != "" || !numbers) {
 			copied := *s
 			texts = append(texts, &copied)
 		}
-		if selected.acceptsText("") {
-			set.rest = append(set.rest, s)
-		}
 	}
 	l.divide(found)
-	if q.paced && q.regular && len(texts) == 0 && len(set.rest) > 0 && isCombinable(hints) && !ordered {
+	if q.paced && q.regular && numbers && len(texts) == 0 && len(found) > 0 && isCombinable(hints) && !ordered {
 		groups, err := l.combine(found, hints)
 		if err != nil {
 			return storage.ErrSeriesSet(err)
@@ -325,6 +322,12 @@ func (q querier) Select(
 	states, err := l.loadTexts(texts, &selected)
 	if err != nil {
 		return storage.ErrSeriesSet(err)
+	}
+	set := &seriesSet{}
+	if numbers {
+		for _, s := range found {
+			set.rest = append(set.rest, s)
+		}
 	}
 	if set.rest = append(set.rest, states...); ordered {
 		slices.SortFunc(set.rest, func(a, b storage.Series) int { return labels.Compare(a.Labels(), b.Labels()) })
