@@ -246,7 +246,7 @@ func (g *group) thin(room int) {
 	if g.Device == "" && slices.ContainsFunc(g.cells, isWeighted) {
 		g.compact(room)
 	}
-	var p retention
+	p := retention{blocks: make([]block, 0, min(len(g.cells), groupCellsMin))}
 	for i := 0; i < len(g.cells); {
 		slice, end := g.cells[i].time/r.step, i+1
 		for end < len(g.cells) && g.cells[end].time < (slice+1)*r.step {
@@ -289,7 +289,7 @@ func (g *group) thin(room int) {
 // readings. The time before the first reading is a gap too.
 func (g *group) gaps() (gaps []interval, usual int64) {
 	r := g.rule
-	var all []interval
+	all := make([]interval, 0, len(g.cells))
 	previous := cell{time: min(g.heard-r.horizon, g.cells[0].time)}
 	for _, c := range g.cells {
 		from := previous.time

@@ -249,45 +249,56 @@ func (g *group) codeCells(c *coder) {
 	}
 	c.floats(n, func(i int) *float64 { return &g.cells[i].value })
 	for i := range g.cells {
-		own, usual := &g.cells[i], g.usualCell(i)
-		if !c.flag(!c.decoding && *own != usual) {
-			*own = usual
-			continue
+		unusual := c.flag(!c.decoding && !g.isUsualCell(i))
+		if unusual {
+			g.codeUnusualCell(c, i)
+		} else if c.decoding {
+			g.predictCell(i, &g.cells[i])
 		}
-		codeNear(c, &own.count, usual.count)
-		codeNear(c, &own.text, 0)
-		own.merged, own.links = c.flag(own.merged), uint8(c.bits(uint64(own.links), 2))
-		own.kind = agg.Kind(c.bits(uint64(own.kind), 3))
-		c.float32(&own.weight, usual.weight)
-		c.float32(&own.aux, usual.aux)
 	}
 }
 
-// usualCell predicts a cell from its time and value, the previous cell, and the time of the next.
-func (g *group) usualCell(i int) cell {
-	before := cell{count: 1}
+func (g *group) isUsualCell(i int) bool {
+	var usual cell
+	g.predictCell(i, &usual)
+	return g.cells[i] == usual
+}
+
+func (g *group) codeUnusualCell(c *coder, i int) {
+	var usual cell
+	g.predictCell(i, &usual)
+	own := &g.cells[i]
+	codeNear(c, &own.count, usual.count)
+	codeNear(c, &own.text, 0)
+	own.merged, own.links = c.flag(own.merged), uint8(c.bits(uint64(own.links), 2))
+	own.kind = agg.Kind(c.bits(uint64(own.kind), 3))
+	c.float32(&own.weight, usual.weight)
+	c.float32(&own.aux, usual.aux)
+}
+
+// predictCell sets c to what follows from a cell's time and value, the previous cell, and the time of the next. The
+// other fields of c must be zero. It works in place, because copying a cell that was just written stalls the processor.
+func (g *group) predictCell(i int, c *cell) {
+	c.time, c.value, c.count = g.cells[i].time, g.cells[i].value, 1
 	if i > 0 {
-		before = g.cells[i-1]
+		before := &g.cells[i-1]
+		c.count, c.text, c.merged, c.kind = before.count, before.text, before.merged, before.kind
 	} else if g.rule.Function == "average" {
-		before.kind = agg.Gauge
+		c.kind = agg.Gauge
 	}
-	c := cell{
-		time: g.cells[i].time, value: g.cells[i].value, count: before.count, text: before.text, merged: before.merged,
-		kind: before.kind,
-	}
-	if !isWeighted(c) {
-		return c
+	if c.kind == agg.Unknown {
+		return
 	}
 	if !c.kind.IsRegister() {
 		c.weight, c.aux = float32(g.reach(c.kind)), 1
 	}
 	if i > 0 {
-		g.link(&before, &c)
+		before := &g.cells[i-1]
+		g.link(&cell{time: before.time, value: before.value, merged: before.merged, kind: before.kind}, c)
 	}
 	if i+1 < len(g.cells) {
-		g.link(&c, &cell{time: g.cells[i+1].time})
+		g.link(c, &cell{time: g.cells[i+1].time})
 	}
-	return c
 }
 
 func (c *coder) segment(s *segment, now tick) {

@@ -48,7 +48,8 @@ func TestPackingKeepsAnyCells(t *testing.T) {
 		for range r.IntN(6) {
 			c := cell{time: r.Int64() >> r.IntN(64), value: values[r.IntN(plain)]}
 			want.cells = append(want.cells, c)
-			if c = want.usualCell(len(want.cells) - 1); r.IntN(2) == 0 {
+			want.predictCell(len(want.cells)-1, &c)
+			if r.IntN(2) == 0 {
 				c.count, c.text, c.merged = r.Uint32()>>r.IntN(33), uint8(r.Int()), r.IntN(2) == 0
 				c.kind, c.links = pick(r, agg.Unknown, agg.Gauge, agg.Counter, agg.Angle), uint8(r.IntN(4))
 				c.weight, c.aux = r.Float32(), float32(pick(r, values...))
