@@ -105,8 +105,12 @@ const headerGap = "sluice.gap"
 func (d *Decoder) Decode(m *payload.Message, out *Result) {
 	if d.resolver != nil {
 		d.decodeAndResolve(m, out)
-		return
+	} else {
+		d.decodeUnresolved(m, out)
 	}
+}
+
+func (d *Decoder) decodeUnresolved(m *payload.Message, out *Result) {
 	out.Reset()
 	out.arena.Reset()
 	out.Err, out.Format, out.Mapping, out.Unused, out.detected, out.parseErr = nil, "", "", nil, false, nil

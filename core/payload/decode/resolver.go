@@ -40,9 +40,9 @@ func (d *Decoder) decodeAndResolve(m *payload.Message, out *Result) {
 
 func (d *Decoder) decodeForResolver(m *payload.Message, out *Result) {
 	plain := *d
-	plain.resolver, plain.devices = nil, nil // the resolver needs the zones that the devices report
+	plain.devices = nil // the resolver needs the zones that the devices report
 	out.identify = true
-	plain.Decode(m, out)
+	plain.decodeUnresolved(m, out)
 	out.identify = false
 }
 
