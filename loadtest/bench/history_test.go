@@ -34,7 +34,7 @@ var (
 	historySluice = flag.String("sluice", "../../bin/sluice", "path of the sluice binary")
 	historyData   = flag.String("data", "../../.data/bench", "data directory, on the disk to be measured")
 	historyPage   = flag.String("page", "", "also write the results into this Markdown file, between its two markers")
-	historyCities = flag.String("cities", "500,1440,0 10000,30,7 100000,6,7 1000000,6,0,alone",
+	historyCities = flag.String("cities", "500,1440,0 10000,30,7 100000,30,7 1000000,6,0,alone",
 		"workloads, each DEVICES,MINUTES,DAYS; ',alone' measures only the bridge, and ',paced' does so in real time")
 )
 
