@@ -14,14 +14,16 @@ const (
 	Timeout = 10 * time.Second
 	// PollInterval is the delay between two attempts.
 	PollInterval = 200 * time.Millisecond
+	// newTopicWait is how long a leader may not know a topic that another node has already described. It is short,
+	// because a deleted topic gives the same error.
+	newTopicWait = 2 * time.Second
 )
 
 // Retry calls request until it no longer fails for lack of a leader, for at most Timeout. It returns the last error.
 func Retry(ctx context.Context, request func() error) error {
-	for deadline := time.Now().Add(Timeout); ; {
+	for began := time.Now(); ; {
 		err := request()
-		electing := errors.Is(err, kerr.LeaderNotAvailable) || errors.Is(err, kerr.NotLeaderForPartition)
-		if !electing || time.Now().After(deadline) {
+		if time.Since(began) >= patience(err) {
 			return err
 		}
 		select {
@@ -30,4 +32,15 @@ func Retry(ctx context.Context, request func() error) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// patience is how long a request is repeated that fails with err.
+func patience(err error) time.Duration {
+	switch {
+	case errors.Is(err, kerr.LeaderNotAvailable), errors.Is(err, kerr.NotLeaderForPartition):
+		return Timeout
+	case errors.Is(err, kerr.UnknownTopicID):
+		return newTopicWait
+	}
+	return 0
 }
