@@ -66,11 +66,19 @@ func (l *leaderless) found(id meta.ShardID) {
 	delete(l.mu.since, id)
 }
 
+// electedLeader returns a leader that clients can reach. A node that has restarted does not lead the shards that it has
+// not opened yet, although the metadata still says so.
+func (b *Broker) electedLeader(image *meta.Image, id meta.ShardID) (leader meta.NodeID, term uint64, ok bool) {
+	_, open := b.ctl.Groups().Group(id)
+	leader, term, ok = b.ctl.LeaderOf(id)
+	return leader, term, ok && b.reachable(image, leader) && (open || leader != b.self())
+}
+
 // served tells whether a shard has a leader that takes requests. One that has just been elected refuses them until it has applied what was committed before it, and
 // some clients come back three times within that. It reports itself when it is done.
 func (b *Broker) served(image *meta.Image, id meta.ShardID) bool {
-	leader, term, ok := b.ctl.LeaderOf(id)
-	if !ok || !b.reachable(image, leader) {
+	leader, term, ok := b.electedLeader(image, id)
+	if !ok {
 		return false
 	}
 	if g, ok := b.ctl.Groups().Group(id); ok && leader == b.self() {
@@ -107,8 +115,8 @@ func (b *Broker) awaitLeader(ctx context.Context, id meta.ShardID) {
 			}
 			return
 		}
-		leader, _, known := b.ctl.LeaderOf(id)
-		left := b.leaderless.left(id, s.Term, known && b.reachable(image, leader))
+		_, _, known := b.electedLeader(image, id)
+		left := b.leaderless.left(id, s.Term, known)
 		if left <= 0 {
 			return
 		}

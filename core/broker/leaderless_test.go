@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"sluice/core/coordinator"
 	"sluice/core/kafka/kcode"
 	"sluice/core/meta"
+	"sluice/core/vfs"
 )
 
 // Clients that are told a few times that there is no leader give up.
@@ -81,5 +84,35 @@ func TestAShardWithoutMajorityIsWaitedForOnce(t *testing.T) {
 		if left := l.left(7, 2, false); left != electionWait {
 			t.Errorf("when there was a leader meanwhile: %v", left)
 		}
+	})
+}
+
+// After a restart, the metadata still names the node as the leader of shards that it has not opened yet.
+func TestMetadataWaitsForAShardThatIsStillOpening(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		const opening = 600 * time.Millisecond
+		c := startClusterWith(t, 1, func(n *testNode) { n.fs = vfs.NewFault(n.fs) })
+		c.create("t", 1, nil)
+		n := c.nodes[0]
+		topic := n.ctl.Image().Topic("t")
+		if err := n.stop(); err != nil {
+			t.Fatal(err)
+		}
+		opened, dir := make(chan struct{}), fmt.Sprintf("shards/%d", topic.Partitions[0].Shard)
+		n.fs.(*vfs.Fault).SetHook(func(op vfs.Op, name string) error {
+			if op == vfs.OpOpen && strings.Contains(name, dir) {
+				<-opened
+			}
+			return nil
+		})
+		n.start()
+		time.AfterFunc(opening, func() { close(opened) })
+		conn := dialRaw(t, n.kafka)
+		p := ask[*kmsg.MetadataResponse](conn, metadataRequest(9, "t")).Topics[0].Partitions[0]
+		written := conn.produce(produceRequest(9, "t", [16]byte{}, 0, sequenced(-1, -1, -1, 1)))
+		if p.Leader != 1 || written.ErrorCode != 0 {
+			t.Errorf("the leader is %d, and a write gives %s", p.Leader, errorName(written.ErrorCode))
+		}
+		<-opened
 	})
 }
