@@ -130,6 +130,7 @@ else
   wait_ready edge "$edge_http" || exit 1
 fi
 echo "sluice cluster: Kafka $(kafka 1),$(kafka 2),$(kafka 3)  core HTTP http://$(http 1)  MQTT $mqtt  WebSocket ws://$websocket/mqtt  edge HTTP http://$edge_http  data $data"
-while [ -z "$stopping" ]; do sleep 3600 & wait $! 2>/dev/null || true; done
+# The sleep is short, because a signal that arrives just before the wait does not interrupt it.
+while [ -z "$stopping" ]; do sleep 1 & wait $! 2>/dev/null || true; done
 kill $! 2>/dev/null || true
 exit 0
