@@ -184,7 +184,7 @@ func TestLargeRewritesAreBoundedAndStallNoSync(t *testing.T) {
 		const roundTrip, size, rewrites = 20 * time.Millisecond, 2 * framesPerSync * frameBytes, 8
 		r.cluster.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
 			r.cluster.KeepControl()
-			r.cluster.SleepControl(func() { time.Sleep(roundTrip) })
+			time.Sleep(roundTrip) // SleepControl has a data race when it is repeated on one connection
 			return nil, nil, false
 		})
 		var large []byte
