@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,6 +24,8 @@ import (
 // the last check.
 const lossyTopic = "lossy"
 
+const lossySegmentBytes = 1024
+
 // tierLoss is the part of the workload "tiering" in which the bucket loses objects that it has returned before. Each
 // record must stay in the bucket or on the disks, or be reported as missing.
 type tierLoss struct {
@@ -30,6 +33,8 @@ type tierLoss struct {
 	client  *kgo.Client
 	id      string // of the topic, as in the names of its objects
 	written map[history.Place]string
+	// writtenBytes is the size of those values.
+	writtenBytes int
 	// damaged is set once an object is lost or changed, and flipped once only a checksum can show it.
 	damaged, flipped bool
 	reported         []replica.TierFinding // at the last check
@@ -38,11 +43,14 @@ type tierLoss struct {
 func (l *tierLoss) setup(ctx context.Context) error {
 	l.written = map[history.Place]string{}
 	l.client = l.w.kafka(lossyTopic, kgo.UnknownTopicRetries(-1), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	if err := l.w.createTopic(ctx, lossyTopic, 1, map[string]string{"internal.segment.bytes": "1024"}); err != nil {
+	configs := map[string]string{"internal.segment.bytes": strconv.Itoa(lossySegmentBytes)}
+	if err := l.w.createTopic(ctx, lossyTopic, 1, configs); err != nil {
 		return err
 	}
-	if err := l.produce(ctx); err != nil {
-		return err
+	for l.writtenBytes <= lossySegmentBytes { // this closes a segment, even if the faults prevent all later writes
+		if err := l.produce(ctx); err != nil {
+			return err
+		}
 	}
 	topics, err := kadm.NewClient(l.client).ListTopics(ctx, lossyTopic)
 	id := topics[lossyTopic].ID
@@ -55,6 +63,7 @@ func (l *tierLoss) produce(ctx context.Context) error {
 	err := l.client.ProduceSync(ctx, r).FirstErr()
 	if err == nil {
 		l.written[history.Place{Offset: r.Offset}] = string(r.Value)
+		l.writtenBytes += len(r.Value)
 	}
 	return err
 }
@@ -198,9 +207,6 @@ func (l *tierLoss) check(ctx context.Context) error {
 		return err
 	}
 	topics, err := admin.FindTiered(ctx, l.w.tierBucket.reader(), "", []string{lossyTopic}, time.Time{})
-	if err == nil && len(topics) == 0 && len(l.written) == 1 {
-		return nil // the faults have prevented a second record, so no segment was closed
-	}
 	if err != nil || len(topics) == 0 {
 		return errors.Join(errors.New("the bucket has no head of the lossy topic"), err)
 	}
