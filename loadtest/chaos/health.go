@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"sluice/loadtest/internal/wait"
 )
 
 const (
@@ -16,6 +18,8 @@ const (
 	askMax = 2 * time.Second
 	// answerBytesMax bounds a /status; one of ten thousand partitions has less.
 	answerBytesMax = 64 << 20
+	// copyProbe is long enough for a replica to copy a segment.
+	copyProbe = 5 * time.Second
 )
 
 // view is what one node says about itself and the others (its /status).
@@ -43,6 +47,7 @@ type shardView struct {
 	Replicas, ISR []int
 	Lost          bool
 	Replica       *replicaView
+	Data          struct{ MissingBytes int64 }
 }
 
 type replicaView struct {
@@ -103,6 +108,25 @@ func (c *cluster) views(ctx context.Context) ([]view, error) {
 		}
 	}
 	return out, nil
+}
+
+// copies reports whether the replicas lack fewer bytes after copyProbe than they do now.
+func (c *cluster) copies(ctx context.Context) bool {
+	before, err := c.views(ctx)
+	if err != nil || missingBytes(before) == 0 || !wait.Sleep(ctx, copyProbe) {
+		return false
+	}
+	after, err := c.views(ctx)
+	return err == nil && missingBytes(after) < missingBytes(before)
+}
+
+func missingBytes(views []view) (sum int64) {
+	for _, v := range views {
+		for _, s := range v.Controller.Shards {
+			sum += s.Data.MissingBytes
+		}
+	}
+	return sum
 }
 
 // leaderships counts the shards that each node leads, and finds the controller.

@@ -33,6 +33,15 @@ func TestHealthy(t *testing.T) {
 	}
 }
 
+func TestMissingBytesOfAllNodesAddUp(t *testing.T) {
+	lacking := func(status, bytes string) string {
+		return strings.Replace(status, `"ID":5,`, `"ID":5,"Data":{"missingBytes":`+bytes+"},", 1)
+	}
+	if got := missingBytes(viewsOf(t, lacking(wellLeader, "151"), lacking(wellFollower, "17885849"))); got != 17_886_000 {
+		t.Errorf("got %d", got)
+	}
+}
+
 func TestUnhealthy(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, says string }{
 		"a node that starts":     {`"Ready":true`, `"Ready":false`, "ready false"},

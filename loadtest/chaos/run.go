@@ -405,8 +405,8 @@ func (r *run) heal(ctx context.Context, o *Outcome, node int) (healed bool, unti
 	return true, until
 }
 
-// awaitRecovery waits until the cluster is healthy. A timeout during which the cluster had less than half of the
-// machine says nothing about the cluster, so the wait continues for as long as the run may last.
+// awaitRecovery waits until the cluster is healthy. A timeout says nothing about a cluster that had less than half of
+// the machine, or that is still copying all that the run has written. The wait then continues while the run may last.
 func (r *run) awaitRecovery(ctx context.Context, o *Outcome) error {
 	for {
 		began := time.Now()
@@ -417,11 +417,16 @@ func (r *run) awaitRecovery(ctx context.Context, o *Outcome) error {
 			}
 			return err
 		})
-		starved := 2*r.stalls.since(began) > time.Since(began)
-		if !errors.Is(err, errWaited) || ctx.Err() != nil || !starved || time.Since(r.start) > r.o.DurationMax {
+		switch {
+		case !errors.Is(err, errWaited) || ctx.Err() != nil || time.Since(r.start) > r.o.DurationMax:
+			return err
+		case 2*r.stalls.since(began) > time.Since(began):
+			r.say("     the machine is too busy; still waiting: %s", o.Last)
+		case r.cluster.copies(ctx):
+			r.say("     a replica is copying segments; still waiting: %s", o.Last)
+		default:
 			return err
 		}
-		r.say("     the machine is too busy; still waiting: %s", o.Last)
 	}
 }
 
