@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -23,7 +24,7 @@ import (
 const scramIterations = 8192
 
 // loginName excludes ":", which ends the name in HTTP's basic authentication, and invisible characters.
-var loginName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@-]{0,99}$`)
+var loginName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\pL\pN][\pL\pN._@-]{0,99}$`) })
 
 type loginRequest struct {
 	Name   string  `json:"name"`
@@ -63,7 +64,7 @@ func (r *Roles) createLogin(ctx context.Context, request *dashboard.Request) (an
 	if err != nil {
 		return nil, err
 	}
-	if !loginName.MatchString(in.Name) || in.Name == "token" {
+	if !loginName().MatchString(in.Name) || in.Name == "token" {
 		return nil, fmt.Errorf("%w name %q: use up to 100 letters, digits and the signs . _ - @, and not \"token\"",
 			documents.ErrInvalid, in.Name)
 	}

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"sluice/bridge/internal/access/grant"
 	"sluice/bridge/internal/aggregate"
@@ -42,8 +43,8 @@ const (
 )
 
 var (
-	namePattern    = regexp.MustCompile(`^[\pL\pN][\pL\pN_.-]{0,63}$`)
-	measurePattern = regexp.MustCompile(`^[\pL][\pL\pN_.]{0,63}$`)
+	namePattern    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\pL\pN][\pL\pN_.-]{0,63}$`) })
+	measurePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\pL][\pL\pN_.]{0,63}$`) })
 	intervals      = map[string]aggregate.Step{
 		"minute": aggregate.Minute, "hour": aggregate.Hour, "day": aggregate.Day, "month": aggregate.Month,
 	}
@@ -116,9 +117,9 @@ func (d *Definition) normalise() error {
 	d.Interval, d.Coverage = cmp.Or(d.Interval, "hour"), cmp.Or(d.Coverage, coverageDefault)
 	_, knownInterval := intervals[d.Interval]
 	switch {
-	case !namePattern.MatchString(d.Name):
+	case !namePattern().MatchString(d.Name):
 		return fmt.Errorf("name %.80q: use up to 64 letters, digits, hyphens, dots and underscores", d.Name)
-	case !measurePattern.MatchString(d.Measure):
+	case !measurePattern().MatchString(d.Measure):
 		return fmt.Errorf("measure %.80q: use a name such as water_loss, of up to 64 characters", d.Measure)
 	case !isText(d.Place) || strings.ContainsAny(d.Place, `"“”„*?[\`):
 		return fmt.Errorf("place %.80q: name one place, such as north/school, without quotes or patterns", d.Place)

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -41,7 +42,7 @@ type Config struct {
 }
 
 var (
-	validTopic  = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
+	validTopic  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`) })
 	placeholder = regexp.MustCompile(`\$\{(key|topic|header\.[^}]+)\}`)
 )
 
@@ -61,7 +62,7 @@ func Validate(sources []Config) error {
 func (c Config) validate(earlier []Config) error {
 	example := placeholder.ReplaceAllString(c.template(), "x")
 	switch {
-	case !validTopic.MatchString(c.Topic):
+	case !validTopic().MatchString(c.Topic):
 		return fmt.Errorf("topic: %q: must be 1 to 249 letters, digits, '.', '_' or '-'", c.Topic)
 	case slices.ContainsFunc(earlier, func(other Config) bool { return other.Topic == c.Topic }):
 		return fmt.Errorf("topic: %q is used twice", c.Topic)
