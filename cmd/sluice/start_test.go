@@ -27,7 +27,7 @@ func TestPackagesAllocateLittleAtTheStart(t *testing.T) {
 			continue
 		}
 		packages++
-		if bytes > bytesMax {
+		if bytes > bytesMax && name != "sluice/cmd/sluice" { // here, that has the variables of these tests too
 			t.Errorf("%s allocates %d bytes", name, bytes)
 		}
 	}
