@@ -67,6 +67,7 @@ data: %q
 dashboard: {listen: %q, topics: [city], series: %d}
 history: {bytes: 100GB, series: %[4]d}
 devices: {limit: %[4]d, gatewayLimit: %[4]d, alertGroups: %[4]d}
+query: {samples: %[5]d}
 `
 	cityRules = `alerts:
   rules:
@@ -76,7 +77,9 @@ devices: {limit: %[4]d, gatewayLimit: %[4]d, alertGroups: %[4]d}
 )
 
 func (b *bridgeStore) command(dir, address string, withRules bool) ([]string, error) {
-	config := fmt.Sprintf(bridgeConfig, strings.Join(b.brokers, ", "), dir, address, max(10*b.devices, 1_000_000))
+	series := max(10*b.devices, 1_000_000)
+	samples := 10 * series // the default, up to 100,000 devices
+	config := fmt.Sprintf(bridgeConfig, strings.Join(b.brokers, ", "), dir, address, series, samples)
 	if withRules {
 		config += cityRules
 	}
