@@ -9,8 +9,6 @@ import (
 	"net/http"
 	"strings"
 	"time"
-
-	"sluice/loadtest/internal/wait"
 )
 
 const (
@@ -18,8 +16,6 @@ const (
 	askMax = 2 * time.Second
 	// answerBytesMax bounds a /status; one of ten thousand partitions has less.
 	answerBytesMax = 64 << 20
-	// copyProbe is long enough for a replica to copy a segment.
-	copyProbe = 5 * time.Second
 )
 
 // view is what one node says about itself and the others (its /status).
@@ -110,24 +106,20 @@ func (c *cluster) views(ctx context.Context) ([]view, error) {
 	return out, nil
 }
 
-// copies reports whether the replicas lack fewer bytes after copyProbe than they do now.
-func (c *cluster) copies(ctx context.Context) bool {
-	before, err := c.views(ctx)
-	if err != nil || missingBytes(before) == 0 || !wait.Sleep(ctx, copyProbe) {
-		return false
-	}
-	after, err := c.views(ctx)
-	return err == nil && missingBytes(after) < missingBytes(before)
-}
+// refill follows how many bytes the replicas lack.
+type refill struct{ most, last int64 }
 
-func missingBytes(views []view) (sum int64) {
+func (r *refill) observe(views []view) {
+	r.last = 0
 	for _, v := range views {
 		for _, s := range v.Controller.Shards {
-			sum += s.Data.MissingBytes
+			r.last += s.Data.MissingBytes
 		}
 	}
-	return sum
+	r.most = max(r.most, r.last)
 }
+
+func (r *refill) advanced() bool { return r.last < r.most }
 
 // leaderships counts the shards that each node leads, and finds the controller.
 func leaderships(views []view) (leads []int, controller int) {

@@ -33,12 +33,17 @@ func TestHealthy(t *testing.T) {
 	}
 }
 
-func TestMissingBytesOfAllNodesAddUp(t *testing.T) {
-	lacking := func(status, bytes string) string {
-		return strings.Replace(status, `"ID":5,`, `"ID":5,"Data":{"missingBytes":`+bytes+"},", 1)
-	}
-	if got := missingBytes(viewsOf(t, lacking(wellLeader, "151"), lacking(wellFollower, "17885849"))); got != 17_886_000 {
-		t.Errorf("got %d", got)
+func TestRefillAdvancesOnlyWhenFewerBytesAreMissing(t *testing.T) {
+	for missing, want := range map[string]bool{"0 0": false, "900 900": false, "0 900": false, "900 500": true,
+		"0 900 0": true} {
+		var r refill
+		for bytes := range strings.FieldsSeq(missing) {
+			lacking := strings.Replace(wellFollower, `"ID":5,`, `"ID":5,"Data":{"missingBytes":`+bytes+"},", 1)
+			r.observe(viewsOf(t, lacking, wellLeader))
+		}
+		if r.advanced() != want {
+			t.Errorf("after %s missing bytes: advanced is %v", missing, !want)
+		}
 	}
 }
 

@@ -42,11 +42,16 @@ func (r *run) heal(ctx context.Context, o *Outcome, node int) (healed bool, unti
 // the machine, or that is still copying all that the run has written. The wait then continues while the run may last.
 func (r *run) awaitRecovery(ctx context.Context, o *Outcome) error {
 	for {
-		began := time.Now()
+		began, copying := time.Now(), refill{}
 		err := r.cluster.await(ctx, healMax, "wait for recovery", func() error {
 			err := errors.Join(r.cluster.healthy(ctx), r.repaired(), r.served())
 			if err != nil {
 				o.Last = err.Error()
+			}
+			if err != nil && time.Since(began) > healMax/2 { // late, so that it does not slow usual recoveries
+				if views, err := r.cluster.views(ctx); err == nil {
+					copying.observe(views)
+				}
 			}
 			return err
 		})
@@ -55,7 +60,7 @@ func (r *run) awaitRecovery(ctx context.Context, o *Outcome) error {
 			return err
 		case 2*r.stalls.since(began) > time.Since(began):
 			r.say("     the machine is too busy; still waiting: %s", o.Last)
-		case r.cluster.copies(ctx):
+		case copying.advanced():
 			r.say("     a replica is copying segments; still waiting: %s", o.Last)
 		default:
 			return err
