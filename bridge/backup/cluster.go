@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -128,6 +129,21 @@ func retriable(err error) bool {
 		return kafkaErr.Retriable
 	}
 	return true // a network error
+}
+
+// awaitNodes waits, up to the timeout, until all nodes that the cluster lists respond. The list includes a node that is
+// starting, and briefly one that has failed. Later requests report what is still wrong.
+func (c *cluster) awaitNodes(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	silent := func(n kadm.BrokerApiVersions) bool { return n.Err != nil && retriable(n.Err) }
+	for backoff := wait.Backoff(0); ; {
+		nodes, err := c.admin.ApiVersions(ctx)
+		if err != nil || !slices.ContainsFunc(nodes.Sorted(), silent) ||
+			!wait.Sleep(ctx, backoff.Next(firstBackoff, backoffMax)) {
+			return
+		}
+	}
 }
 
 // supports reports whether every node supports an API.

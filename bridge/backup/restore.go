@@ -139,6 +139,7 @@ func (r *restore) replaced(format string, args ...any) {
 
 // begin loads the state and the checkpoints of an interrupted restore, and verifies that the files are there.
 func (r *restore) begin(ctx context.Context) (*State, error) {
+	r.awaitNodes(ctx)
 	var err error
 	if r.checkpoints, err = r.readCheckpoints(ctx); err != nil {
 		return nil, err

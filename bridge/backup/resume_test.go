@@ -4,8 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -175,5 +179,31 @@ func TestRestoreCountsStoppedNodes(t *testing.T) {
 		Note: func(text string) { notes += text }})
 	if err != nil || !strings.Contains(notes, "t (1 instead of 3)") {
 		t.Errorf("into a single node: %v, with the notes %q", err, notes)
+	}
+}
+
+// A cluster lists a node that is starting, which refuses connections until it has caught up.
+func TestBackupAndRestoreWaitForAStartingNode(t *testing.T) {
+	starting := func(f *fake) *kgo.Client {
+		var refused atomic.Int32
+		return f.connect(kgo.SeedBrokers(f.ListenAddrs()[0]),
+			kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+				if address == f.ListenAddrs()[1] && refused.Add(1) <= 3 {
+					return nil, &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+				}
+				return new(net.Dialer).DialContext(ctx, network, address)
+			}))
+	}
+	from, to, v := startFake(t, "old", kfake.NumBrokers(2)), startFake(t, "new", kfake.NumBrokers(2)), newVault(t)
+	from.create("t", 1)
+	from.write("t", 0, 5)
+	from.commit("readers", "t", 3)
+	from.client, to.client = starting(from), starting(to)
+	from.save(v, 0)
+	if err := to.restore(v, RestoreOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if at := to.committed("readers", "t"); at != 3 {
+		t.Errorf("the group resumes at %d", at)
 	}
 }

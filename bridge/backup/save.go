@@ -137,6 +137,7 @@ func (r *run) begin(ctx context.Context) (*State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster's metadata: %w", err)
 	}
+	r.awaitNodes(ctx)
 	objects, err := States(ctx, r.Store)
 	if err != nil {
 		return nil, err
