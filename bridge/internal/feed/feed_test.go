@@ -185,6 +185,31 @@ func TestFollowersShareTheExactReaderWhileItKeepsUp(t *testing.T) {
 	})
 }
 
+func TestOnlyARawFollowerWaitsForAReaderThatIsSecondsBehind(t *testing.T) {
+	simulate(t, func(s *site) {
+		backlog := 5 * leadMax
+		s.send(backlog)
+		alerts, r := s.follow(true), s.open()
+		s.start(func(ctx context.Context) {
+			for ctx.Err() == nil {
+				r.Poll(context.WithoutCancel(ctx), time.Second, func(record *Record) {
+					if record.Offset < int64(backlog/partitions) { // later ones are shared, under the feed's lock
+						time.Sleep(time.Millisecond)
+					}
+				})
+			}
+		})
+		time.Sleep(3 * time.Second)
+		s.expectReaders("exact")
+		s.follow(false)
+		s.expectReaders("exact", "follower")
+		time.Sleep(time.Minute)
+		s.send(10)
+		s.expectReaders("exact")
+		alerts.expect(s.t, backlog, s.sent)
+	})
+}
+
 func TestRewindConcernsOneFollower(t *testing.T) {
 	simulate(t, func(s *site) {
 		exact, dashboard, alerts := &received{}, s.follow(false), s.follow(true)

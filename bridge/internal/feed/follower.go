@@ -20,6 +20,9 @@ const (
 	// leadMax is how many records a follower may be ahead of a reader and still wait for it: a fraction of a second's
 	// work.
 	leadMax = 2 * pollMax
+	// rawLeadMax replaces it for a follower that decodes nothing: a few seconds' work. Such a follower outruns the
+	// reader in any burst, and would then fetch every record a second time until the burst ends.
+	rawLeadMax = 50 * pollMax
 )
 
 // Follower is a consumer that needs recent records soon, and stores no positions. Its functions are called one at a
@@ -196,7 +199,8 @@ func (w *follower) isJustAhead(r *Reader, topic string) bool {
 		}
 		lead, found = lead+mine.Next-p.Next, true
 	}
-	return lead <= leadMax && (found || !r.current.IsZero()) // a topic that does not exist has no positions
+	near := lead <= leadMax || w.Raw && lead <= rawLeadMax
+	return near && (found || !r.current.IsZero()) // a topic that does not exist has no positions
 }
 
 // accepts reports whether the records that a reader has just polled from a partition, up to the position after,
