@@ -26,6 +26,23 @@ func TestGCPercent(t *testing.T) {
 	}
 }
 
+func TestBusyProcessMayHaveMoreGarbage(t *testing.T) {
+	last := collection{at: time.Now(), allocated: 1 << 30}
+	for _, c := range []struct {
+		usual, want allowance
+		took        time.Duration // to allocate 12 MiB
+	}{
+		{flatGarbageBytes, 12 << 20, time.Second},
+		{flatGarbageBytes, 24 << 20, time.Second / 4},
+		{garbageBytes, 32 << 20, time.Second / 4},
+	} {
+		now := collection{at: last.at.Add(c.took), allocated: last.allocated + 12<<20}
+		if got := c.usual.between(last, now); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
+
 func TestLimitGarbageFollowsTheHeap(t *testing.T) {
 	t.Setenv("GOGC", "")
 	LimitGarbage()
