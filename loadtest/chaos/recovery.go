@@ -68,7 +68,7 @@ func (r *run) awaitRecovery(ctx context.Context, o *Outcome) error {
 	}
 }
 
-// served tells whether every partition takes writes: what the nodes say of themselves is not enough.
+// served checks that every partition takes writes: what the nodes say of themselves is not enough.
 func (r *run) served() error {
 	if who, silent := r.timeline.silent(time.Now(), servedMax); silent {
 		return fmt.Errorf("%w: %s has had no acknowledged write for %v", errUnhealthy, who, servedMax)
