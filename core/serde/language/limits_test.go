@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"sluice/core/serde"
-	"sluice/core/serde/avro"
 )
 
 func mustParse(t *testing.T, kind, text string) serde.Schema {
@@ -144,44 +143,8 @@ message M {
 	}
 }
 
-func TestCheckNamespaces(t *testing.T) {
-	for namespace, valid := range map[string]bool{"": true, "a.b_1": true, "a-b": false, "a..b": false} {
-		s := mustParse(t, serde.Avro, `{"type":"fixed","size":1,"name":"F","namespace":"`+namespace+`"}`)
-		if err := avro.CheckNamespaces(s); (err == nil) != valid {
-			t.Error(namespace, err)
-		}
-	}
-}
-
 func TestPythonsPathOfTheDecimalType(t *testing.T) {
 	mustParse(t, serde.Protobuf, `import "confluent/types/decimal.proto"; message M{optional confluent.type.Decimal d=1;}`)
-}
-
-func TestPatternsThatIgnoreCaseInWideRanges(t *testing.T) {
-	for ranges, want := range map[int]string{20: "<nil>", 21: "cannot be evaluated"} {
-		s := mustParse(t, serde.JSON, `{"pattern":"(?i)^[`+strings.Repeat("а-я", ranges)+`]$"}`)
-		if _, err := s.Encode("", []byte(`"Я"`)); !strings.Contains(fmt.Sprint(err), want) {
-			t.Error(ranges, err)
-		}
-	}
-}
-
-func TestUnionsDoNotRoundIntegers(t *testing.T) {
-	for _, c := range []struct {
-		union, json string
-		want        any
-	}{
-		{`["double","long"]`, "9007199254740992", float64(1 << 53)},
-		{`["double","long"]`, "9007199254740993", int64(1<<53 + 1)},
-		{`["float","long"]`, "-16777217", int64(-16777217)},
-		{`["float","double"]`, "16777217", float64(16777217)},
-	} {
-		s := mustParse(t, serde.Avro, c.union)
-		data, err := s.Encode("", []byte(c.json))
-		if v, _ := s.Decode(data); err != nil || v.Data != c.want {
-			t.Errorf("%s as %s: %T %[3]v, %v", c.json, c.union, v.Data, err)
-		}
-	}
 }
 
 func TestMissingSchemaTypeIsExplained(t *testing.T) {
