@@ -2,7 +2,8 @@
 # Three core nodes and a gateway as separate processes on this machine, until Ctrl-C or SIGTERM.
 #   deploy/cluster.sh [DATA]      DATA defaults to .data/cluster
 # Ports: Kafka 9092 9192 9292, node-to-node 9093 9193 9293, core HTTP 9644 9744 9844, MQTT 1883, WebSocket 8083, edge HTTP 8080;
-# OFFSET=n moves them all by n. DATA/core-N.pid and DATA/edge.pid hold the processes' ids, DATA/core-N.sh and DATA/edge.sh start
+# OFFSET=n moves them all by n, and a variable such as PORT_9092=41234 replaces one.
+# DATA/core-N.pid and DATA/edge.pid hold the processes' ids, DATA/core-N.sh and DATA/edge.sh start
 # one of them again, DATA/*.log is what they said. A child that dies is left dead.
 # REPLICATED=1 runs a replicated gateway instead: edge-1 to edge-3 on 127.0.0.11 to 127.0.0.13, behind HAProxy (balancer)
 # with the configuration of docs/devices/replicated.md.
@@ -15,10 +16,14 @@ bin=${SLUICE_BIN:-$here/bin}
 ready_within_s=120 # a start takes about a second; a long replay after a crash may take more
 stop_within_s=30   # a clean stop hands leadership over and writes a checkpoint
 
-kafka() { echo "127.0.0.1:$((9092 + offset + 100 * ($1 - 1)))"; }
-node() { echo "127.0.0.1:$((9093 + offset + 100 * ($1 - 1)))"; }
-http() { echo "127.0.0.1:$((9644 + offset + 100 * ($1 - 1)))"; }
-mqtt=127.0.0.1:$((1883 + offset)) websocket=127.0.0.1:$((8083 + offset)) edge_http=127.0.0.1:$((8080 + offset))
+address() {  # DEFAULT_PORT
+  local variable=PORT_$1
+  echo "127.0.0.1:${!variable:-$(($1 + offset))}"
+}
+kafka() { address $((9092 + 100 * ($1 - 1))); }
+node() { address $((9093 + 100 * ($1 - 1))); }
+http() { address $((9644 + 100 * ($1 - 1))); }
+mqtt=$(address 1883) websocket=$(address 8083) edge_http=$(address 8080)
 
 gateways=(edge)
 if [ -n "${REPLICATED:-}" ]; then

@@ -63,7 +63,7 @@ type DrainResult struct {
 	BacklogLeft  int64     `json:"backlog_left,omitempty"`
 }
 
-func (l *Drain) port(n int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(l.Port+n)) }
+func (l *Drain) port(n int) string { return l.Nodes.port(0, n) }
 
 // Run runs it, with processes of its own.
 func (l *Drain) Run(ctx context.Context) (r DrainResult, err error) {

@@ -35,6 +35,8 @@ type Nodes struct {
 	Binary, Data string
 	Port         int
 	Count        int
+	// Address, if it is set, returns the address to use in place of a port.
+	Address func(port int) string
 	// Cluster is the data directory of a running deploy/cluster.sh; the fields above are not looked at then.
 	Cluster string
 
@@ -44,7 +46,11 @@ type Nodes struct {
 
 // port is an address of one of our own nodes.
 func (c *Nodes) port(node, which int) string {
-	return "127.0.0.1:" + strconv.Itoa(c.Port+10*node+which)
+	port := c.Port + 10*node + which
+	if c.Address != nil {
+		return c.Address(port)
+	}
+	return "127.0.0.1:" + strconv.Itoa(port)
 }
 
 // A Node is one process.

@@ -19,6 +19,12 @@ func Reserve(t testing.TB) int {
 	return port
 }
 
+// ReserveForProcess is Reserve for a port that several tests use. It stays reserved until the process ends.
+func ReserveForProcess() (int, error) {
+	port, _, err := reserve()
+	return port, err
+}
+
 // Address returns a reserved port as an address on 127.0.0.1.
 func Address(t testing.TB) string {
 	t.Helper()

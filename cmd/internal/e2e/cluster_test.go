@@ -21,44 +21,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sluice/core/porttest"
 	"sluice/internal/testkit"
 )
 
 // patience bounds waits for things that take a second or two on a quiet machine: only a failure waits so long.
 const patience = 2 * time.Minute
 
-const (
-	// portsPerWorker separates the processes that run these tests at the same time. Their ranges overlap, but no two ports
-	// of the tests differ by a multiple of it.
-	portsPerWorker = 2200
-	// The offsets leave the usual ports alone, and stay below the ephemeral ones, which start at 32768.
-	offsetMin = 10000
-	offsetMax = offsetMin + 4*portsPerWorker
+var (
+	reservedMu sync.Mutex
+	reserved   = map[int]int{} // by the number that the port stands for
 )
 
-// offset moves every port to a range that this process has to itself. If all are taken, the process waits for one.
-var offset = func() int {
-	for {
-		for offset := offsetMin; offset <= offsetMax; offset += portsPerWorker {
-			// An abstract socket is a lock that ends with its process. Unlike a net.Listener, it is never collected.
-			lock, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-			if err != nil {
-				panic(err)
-			}
-			err = syscall.Bind(lock, &syscall.SockaddrUnix{Name: fmt.Sprint("@sluice-e2e-ports-", offset)})
-			if err == nil {
-				return offset
-			}
-			if !errors.Is(err, syscall.EADDRINUSE) {
-				panic(err)
-			}
-			_ = syscall.Close(lock) // it is unused
+// portNumber returns the port that stands for p in this process. The system assigns it, and it stays reserved.
+func portNumber(p int) string {
+	reservedMu.Lock()
+	defer reservedMu.Unlock()
+	if reserved[p] == 0 {
+		assigned, err := porttest.ReserveForProcess()
+		if err != nil {
+			panic(fmt.Errorf("reserve a port: %w", err))
 		}
-		time.Sleep(time.Second)
+		reserved[p] = assigned
 	}
-}()
+	return strconv.Itoa(reserved[p])
+}
 
-func port(p int) string { return "127.0.0.1:" + strconv.Itoa(p+offset) }
+// port returns portNumber(p) as an address.
+func port(p int) string { return "127.0.0.1:" + portNumber(p) }
 
 var (
 	brokers = []string{port(9092), port(9192), port(9292)}
@@ -181,29 +171,44 @@ type cluster struct {
 
 func startCluster(t *testing.T, data string) *cluster {
 	t.Helper()
-	dir := root(t)
-	c := &cluster{data: data}
-	c.process = launch(t, "sluice cluster:", []string{"OFFSET=" + strconv.Itoa(offset)}, filepath.Join(dir, "deploy", "cluster.sh"), data)
+	c := &cluster{process: &process{t: t}, data: data}
+	// The cleanups come first, because the start can fail with some of the processes running.
+	logOnFailure(t, filepath.Join(data, "*.log"))
 	t.Cleanup(func() {
 		for _, name := range []string{"core-1", "core-2", "core-3", "edge"} {
 			if pid := c.pid(name); pid > 0 && syscall.Kill(pid, syscall.SIGKILL) == nil {
 				c.gone(name, pid)
 			}
 		}
-		if t.Failed() {
-			c.tellLogs()
-		}
 	})
+	var env []string
+	for _, p := range []int{9092, 9192, 9292, 9093, 9193, 9293, 9644, 9744, 9844, 1883, 8083, 8080} {
+		env = append(env, fmt.Sprintf("PORT_%d=%s", p, portNumber(p)))
+	}
+	c.process = launch(t, "sluice cluster:", env, filepath.Join(root(t), "deploy", "cluster.sh"), data)
 	return c
 }
 
-// tellLogs prints the end of what the processes said.
-func (c *cluster) tellLogs() {
-	for _, name := range []string{"core-1", "core-2", "core-3", "edge"} {
-		data, _ := os.ReadFile(filepath.Join(c.data, name+".log"))
-		lines := strings.Split(string(data), "\n")
-		c.t.Logf("%s.log ends:\n%s", name, strings.Join(lines[max(0, len(lines)-30):], "\n"))
-	}
+// logOnFailure prints the end of each file that matches a pattern, if the test fails.
+func logOnFailure(t *testing.T, pattern string) {
+	t.Cleanup(func() {
+		if !t.Failed() {
+			return
+		}
+		files, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Log(err)
+		}
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Log(err)
+				continue
+			}
+			lines := strings.Split(string(text), "\n")
+			t.Logf("%s ends:\n%s", file, strings.Join(lines[max(0, len(lines)-30):], "\n"))
+		}
+	})
 }
 
 func (c *cluster) pid(name string) int {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"net"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -32,7 +31,8 @@ func startMySQL(t *testing.T, certs string) *sql.DB {
 	}
 	t.Logf("%s", version)
 	dir := t.TempDir()
-	common := []string{"--no-defaults", "--user=root", "--datadir=" + filepath.Join(dir, "data")}
+	// A server that starts deletes the temporary tables in its tmpdir, including those of other servers.
+	common := []string{"--no-defaults", "--user=root", "--datadir=" + filepath.Join(dir, "data"), "--tmpdir=" + dir}
 	initialize := exec.Command(program, append(common, "--initialize-insecure")...)
 	if strings.Contains(string(version), "MariaDB") {
 		initialize = exec.Command("mariadb-install-db", append(common, "--auth-root-authentication-method=normal", "--skip-test-db")...)
@@ -40,7 +40,7 @@ func startMySQL(t *testing.T, certs string) *sql.DB {
 	if said, err := initialize.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %v\n%s", initialize, err, said)
 	}
-	_, number, _ := net.SplitHostPort(port(3306))
+	number := portNumber(3306)
 	launch(t, "ready for connections", nil, program, append(common, "--port="+number, "--bind-address=127.0.0.1", "--socket="+filepath.Join(dir, "socket"), "--loose-mysqlx=OFF",
 		"--ssl-ca="+certs+"/ca.pem", "--ssl-cert="+certs+"/server.pem", "--ssl-key="+certs+"/server.key")...)
 	config := mysql.NewConfig()
@@ -76,7 +76,7 @@ func TestRowsOfMySQL(t *testing.T) {
 		SET sql_mode = '';
 		INSERT INTO shop.orders VALUES (1, 1234567890123456.78, '2026-01-02 03:04:05.678901', '{"a": [1.0]}', b'101010101010', 'größe', 18446744073709551615, '😀 Zoé', x'00ff', '0000-00-00');
 		INSERT INTO shop.changes VALUES (1, '0000-00-00')`)
-	_, number, _ := net.SplitHostPort(port(3306))
+	number := portNumber(3306)
 	var file strings.Builder
 	add := func(name, user, host, options, table string) {
 		fmt.Fprintf(&file, "- {name: %s, topic: %s, from: {url: \"mysql://%s@%s:%s/shop?%s\", table: %s, every: 2s}}\n", name, name, user, host, number, strings.ReplaceAll(options, "DIR", certs), table)

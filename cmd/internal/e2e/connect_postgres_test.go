@@ -40,7 +40,7 @@ func TestPostgresOverTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, number, _ := net.SplitHostPort(port(5432))
+	number := portNumber(5432)
 	var file strings.Builder
 	add := func(name, user, host, options string) {
 		fmt.Fprintf(&file, "- {name: %s, topic: %s, from: {url: \"postgres://%s@%s:%s/postgres?%s\", table: orders, column: id, every: 2s}}\n",
@@ -62,7 +62,7 @@ func TestPostgresBehindPgBouncer(t *testing.T) {
 	}
 	startDatabase(t)
 	host, number, _ := net.SplitHostPort(port(5432))
-	_, listen, _ := net.SplitHostPort(port(6432))
+	listen := portNumber(6432)
 	file := filepath.Join(t.TempDir(), "pgbouncer.ini")
 	settings := fmt.Sprintf("[databases]\npostgres = host=%s port=%s user=city pool_size=2\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = %s\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n", host, number, listen)
 	if err := os.WriteFile(file, []byte(settings), 0o644); err != nil {

@@ -5,7 +5,6 @@ package e2e
 import (
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -141,8 +140,8 @@ var postgresSourceCases = map[string]func(*sourceRig){
 
 // startStandby starts a streaming replica of the database, and returns its address.
 func startStandby(d *database) string {
-	_, primary, _ := net.SplitHostPort(port(5432))
-	_, standby, _ := net.SplitHostPort(port(5433))
+	primary := portNumber(5432)
+	standby := portNumber(5433)
 	data := d.dir + "/standby"
 	d.run("pg_basebackup", "-D", data, "-R", "-N", "-c", "fast", "-h", "127.0.0.1", "-p", primary, "-U", "city")
 	d.run("pg_ctl", "-D", data, "-w", "-l", data+".log", "-o", "-p "+standby+" -h 127.0.0.1 -k "+d.dir, "start")

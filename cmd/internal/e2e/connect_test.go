@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -40,6 +39,7 @@ func startDatabase(t *testing.T) *database {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
+	logOnFailure(t, filepath.Join(dir, "*log"))
 	d := &database{t: t, dir: dir, bin: found[len(found)-1]}
 	if os.Geteuid() == 0 {
 		who, err := user.Lookup("postgres")
@@ -76,7 +76,7 @@ func (d *database) run(program string, args ...string) {
 }
 
 func (d *database) start() {
-	_, at, _ := net.SplitHostPort(port(5432))
+	at := portNumber(5432)
 	d.run("pg_ctl", "-D", d.dir+"/data", "-w", "-t", "60", "-l", d.dir+"/log", "-o", "-p "+at+" -h 127.0.0.1 -k "+d.dir, "start")
 }
 

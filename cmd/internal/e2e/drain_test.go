@@ -14,7 +14,8 @@ func TestGatewayDrains(t *testing.T) {
 	t.Setenv("TMPDIR", "/var/tmp") // the test counts disk writes, and the usual directory may be in memory
 	const readings = 20_000
 	measure := func(t *testing.T, l loadtest.Drain) loadtest.DrainResult {
-		l.Nodes = loadtest.Nodes{Binary: filepath.Join(root(t), "bin", "sluice"), Data: t.TempDir(), Port: 11500 + offset}
+		l.Nodes = loadtest.Nodes{Binary: filepath.Join(root(t), "bin", "sluice"), Data: t.TempDir(), Address: port}
+		logOnFailure(t, filepath.Join(l.Data, "*.log"))
 		l.MQTT = loadtest.MQTT{Clients: 5, Window: 20, Messages: readings}
 		r, err := l.Run(t.Context())
 		if err != nil {

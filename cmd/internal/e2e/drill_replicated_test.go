@@ -24,15 +24,13 @@ type replicatedGateway struct {
 	accepted []string
 }
 
-// replicatedHTTPS are the addresses by server. The third does not keep 8483, which is the MQTT port of another worker.
-var replicatedHTTPS = map[int]string{2: port(8463), 3: port(8464)}
+// replicatedHTTPS are the addresses by server.
+var replicatedHTTPS = map[int]string{2: port(8463), 3: port(8483)}
 
 func (s *wholeSite) addReplicatedGateway() *replicatedGateway {
 	g := &replicatedGateway{wholeSite: s}
 	s.run(s.sluice, "init", s.dir, "--gateways", "dc=127.0.0.1", "--replicated")
 	s.admin("topic create mqtt.dc -p 1")
-	third := s.path(g.file(3))
-	noError(s.T, os.WriteFile(third, []byte(strings.Replace(s.read(third), ":8483", ":8464", 1)), 0o600))
 	for server := range replicatedHTTPS {
 		s.configure(g.file(server), "routing: [{filter: '#', topic: mqtt.dc}]\nreport: {interval: 1s}\n")
 		g.start(server)
@@ -76,8 +74,8 @@ func (g *replicatedGateway) loseActiveServer() {
 	noError(g.T, os.RemoveAll(g.path(fmt.Sprint("gateway-dc/data-", lost))))
 	g.check()
 	g.start(lost)
-	http := 8080 + 20*(lost-1) + offset
-	g.expect(fmt.Sprintf(`dc is replicated: active \S+; standby \S+:%d\n`, http), g.admin, "gateways")
+	http := portNumber(8080 + 20*(lost-1))
+	g.expect(fmt.Sprintf(`dc is replicated: active \S+; standby \S+:%s\n`, http), g.admin, "gateways")
 }
 
 func (g *replicatedGateway) check() {

@@ -229,7 +229,7 @@ func (s *wholeSite) join(name string, index int) {
 		":8080", fmt.Sprint(":", 8080+index), ":8443", fmt.Sprint(":", 8443+index), "0.0.0.0", "127.0.0.1")
 	noError(s.T, os.WriteFile(file, []byte(own.Replace(s.read(file))), 0o600))
 	s.configure(name+"/edge.yaml", fmt.Sprintf("commands: {enabled: true}\nreport: {interval: 1s}\n"+
-		"updates: {firmwareKeys: [%s], listen: '127.0.0.1:%d'}\n", s.firmwareKey, 8090+2+index))
+		"updates: {firmwareKeys: [%s], listen: %q}\n", s.firmwareKey, port(8092+index)))
 	s.startGateway(name)
 }
 

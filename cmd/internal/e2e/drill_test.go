@@ -112,11 +112,11 @@ func newDrill(t *testing.T) *drill {
 	return d
 }
 
-// configure moves the default ports in a file by the tests' offset, and appends settings.
+// configure replaces the default ports in a file with reserved ones, and appends settings.
 func (d *drill) configure(name, settings string) {
 	text := regexp.MustCompile(`:[189][0-9]{3}\b`).ReplaceAllStringFunc(d.read(d.path(name)), func(p string) string {
 		n, _ := strconv.Atoi(p[1:])
-		return ":" + strconv.Itoa(n+offset)
+		return ":" + portNumber(n)
 	})
 	noError(d.T, os.WriteFile(d.path(name), []byte(text+settings), 0o600))
 }

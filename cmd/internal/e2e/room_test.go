@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	cdpbrowser "github.com/chromedp/cdproto/browser"
@@ -263,7 +263,7 @@ func evaluate[T any](r *room, expression string) T {
 func (r *room) audit(picture string) {
 	r.t.Helper()
 	if !evaluate[bool](r, "Boolean(window.axe)") {
-		evaluate[bool](r, axeSource(r.ctx, r.t)+"\n;true")
+		evaluate[bool](r, axeSource(r.t)+"\n;true")
 	}
 	snapshot(r.t, r.ctx, picture)
 	problems := evaluate[string](r, `axe.run({resultTypes: ['violations'], preload: false})
@@ -276,20 +276,31 @@ func (r *room) audit(picture string) {
 	}
 }
 
-// axeSource downloads axe-core once, into .data.
-func axeSource(ctx context.Context, t *testing.T) string {
+func axeSource(t *testing.T) string {
 	t.Helper()
-	dir := filepath.Join(root(t), ".data", "axe-core-"+axeVersion)
-	file := filepath.Join(dir, "node_modules", "axe-core", "axe.min.js")
-	if _, err := os.Stat(file); err != nil {
-		install := exec.CommandContext(ctx, "npm", "install", "--no-audit", "--prefix", dir, "axe-core@"+axeVersion)
+	dir := installFromNPM(t, "axe-core", axeVersion)
+	source, err := os.ReadFile(filepath.Join(dir, "node_modules", "axe-core", "axe.min.js"))
+	noError(t, err)
+	return string(source)
+}
+
+// installFromNPM downloads a package once, into .data, and returns the directory that has its node_modules.
+func installFromNPM(t *testing.T, name, version string) string {
+	t.Helper()
+	dir := filepath.Join(root(t), ".data", name+"-"+version)
+	noError(t, os.MkdirAll(dir, 0o755))
+
+	// Another process may be installing the same package.
+	lock, err := os.Open(dir)
+	noError(t, err)
+	defer func() { noError(t, lock.Close()) }()
+	noError(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
+
+	if _, err := os.Stat(filepath.Join(dir, "node_modules", name)); err != nil {
+		install := exec.CommandContext(t.Context(), "npm", "install", "--no-audit", "--prefix", dir, name+"@"+version)
 		if out, err := install.CombinedOutput(); err != nil {
-			t.Fatalf("install axe-core, which needs Debian's package npm: %v\n%s", err, out)
+			t.Fatalf("install %s, which needs Debian's package npm: %v\n%s", name, err, out)
 		}
 	}
-	source, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(source)
+	return dir
 }

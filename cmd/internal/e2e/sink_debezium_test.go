@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -49,7 +48,7 @@ func TestDebeziumIntoPostgres(t *testing.T) {
 	}
 
 	page, err := os.ReadFile(filepath.Join(root(t), "docs", "data", "connect-postgres-fields.md"))
-	_, number, _ := net.SplitHostPort(port(5432))
+	number := portNumber(5432)
 	here := strings.NewReplacer("db-1", "127.0.0.1", "=5432", "="+number, "db-2", port(5432), "debezium\n", "city\n")
 	block := func(language string) string {
 		return here.Replace(regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(string(page))[1])

@@ -5,7 +5,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -19,13 +18,7 @@ const providerVersion = "9.16.1"
 // TestSingleSignOn logs in with the npm package oidc-provider. Its host name differs from the dashboard's, so the
 // browser applies its rules for cookies between sites.
 func TestSingleSignOn(t *testing.T) {
-	packages := filepath.Join(root(t), ".data", "oidc-provider-"+providerVersion)
-	if _, err := os.Stat(filepath.Join(packages, "node_modules", "oidc-provider")); err != nil {
-		install := exec.Command("npm", "install", "--no-audit", "--prefix", packages, "oidc-provider@"+providerVersion)
-		if out, err := install.CombinedOutput(); err != nil {
-			t.Fatalf("install oidc-provider, which needs Debian's package npm: %v\n%s", err, out)
-		}
-	}
+	packages := installFromNPM(t, "oidc-provider", providerVersion)
 	startDev(t, t.TempDir(), "--devices", "0")
 	issuer := "http://" + strings.Replace(port(9192), "127.0.0.1", "localhost", 1)
 	direct, proxied := "http://"+port(9744)+"/", "http://"+port(9292)+"/city/sluice/"
