@@ -115,7 +115,7 @@ func Open(o Options) (q *Queue, err error) {
 		return nil, err
 	}
 	q.client, err = client.New(o.Brokers, "sluice-dead-letters", connection,
-		kgo.DisableClientMetrics(), kgo.RecordDeliveryTimeout(deliveryTimeout), kgo.ProducerLinger(0),
+		kgo.DisableClientMetrics(), kgo.ProducerLinger(0),
 		kgo.ProducerBatchMaxBytes(recordBytesMax), kgo.BrokerMaxWriteBytes(2*recordBytesMax), groupoffset.ClientOption())
 	if err != nil {
 		return nil, err
@@ -213,7 +213,7 @@ func (q *Queue) Resend(ctx context.Context, d Letter, now bool) (cause, err erro
 	if now {
 		r.Timestamp = time.Now()
 	}
-	cause = leader.ProduceSync(ctx, q.client, r).FirstErr()
+	cause = q.produce(ctx, r)
 	var response *kerr.Error
 	switch {
 	case cause == nil && d.Partition >= 0:
@@ -229,6 +229,13 @@ func (q *Queue) Resend(ctx context.Context, d Letter, now bool) (cause, err erro
 		cause = &kerr.Error{Message: response.Message, Code: response.Code, Description: last.Message}
 	}
 	return cause, q.Skip(ctx, d)
+}
+
+// produce has its own deadline, because kgo.RecordDeliveryTimeout counts from the record's timestamp.
+func (q *Queue) produce(ctx context.Context, r *kgo.Record) error {
+	ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
+	defer cancel()
+	return leader.ProduceSync(ctx, q.client, r).FirstErr()
 }
 
 // record returns the original record.
@@ -248,7 +255,7 @@ func (q *Queue) Skip(ctx context.Context, d Letter) error {
 	r := d.record()
 	r.Topic, r.Timestamp, r.Headers = q.topic, time.Now(),
 		append(r.Headers, uplink.DeadLetterHeaders(d.Topic, d.Reason, d.TimeMs)...)
-	if err := leader.ProduceSync(ctx, q.client, r).FirstErr(); err != nil {
+	if err := q.produce(ctx, r); err != nil {
 		return fmt.Errorf("requeue %s: %w", d.Position(), err)
 	}
 	return q.commit(ctx, d)
@@ -281,7 +288,7 @@ func (q *Queue) committed(ctx context.Context, partitions int) ([]int64, error) 
 		}
 	}
 	for _, g := range resp.Groups {
-		if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
+		if err := kerr.ErrorForCode(g.ErrorCode); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			return nil, fmt.Errorf("read the offsets of the dead-letter group: %w", err)
 		}
 		for _, t := range g.Topics {

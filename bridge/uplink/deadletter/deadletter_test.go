@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sluice/bridge/groupoffset"
 	"sluice/bridge/uplink"
 	"sluice/core/systopic"
 	"sluice/internal/testkit"
@@ -39,7 +38,7 @@ func TestSkippedLetterIsResentAsTheOriginalRecord(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			cluster := testkit.NewVirtualCluster(t, new(kfake.VirtualNetwork), kfake.SeedTopics(1, "mqtt", systopic.DeadLetter))
 			client := cluster.Client(kgo.ConsumeTopics("mqtt"))
-			at := time.Now().Add(-time.Minute)
+			at := time.Now().Add(-time.Hour)
 			headers := []kgo.RecordHeader{{Key: "content-type", Value: []byte("text/plain")}}
 			must(t, client.ProduceSync(t.Context(), &kgo.Record{
 				Topic: systopic.DeadLetter, Key: []byte("meter"), Value: []byte("21"),
@@ -48,8 +47,6 @@ func TestSkippedLetterIsResentAsTheOriginalRecord(t *testing.T) {
 			q, err := Open(Options{Dir: t.TempDir(), Brokers: cluster.ListenAddrs(), Connection: cluster.Options()})
 			must(t, err)
 			defer q.Close()
-			// The fake cluster fails to fetch the offsets of a group that does not exist.
-			must(t, groupoffset.Commit(t.Context(), q.client, resentGroup, systopic.DeadLetter, 0, 0))
 
 			must(t, q.Skip(t.Context(), letters(t, q, 1)[0]))
 			skipped := letters(t, q, 1)[0]
