@@ -141,6 +141,7 @@ func TestNegotiate(t *testing.T) {
 		{"text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2", v1, true}, // Java's HttpURLConnection
 		{"Application/JSON; charset=utf-8", "application/json", true},
 		{v1 + "; q=0.5, application/json; q=0.9", "application/json", true},
+		{"application/json;q=0.9;charset=utf-8", "application/json", true},
 		{"application/json;q=0", v1, false},
 	} {
 		got, ok := negotiate(c.accept)

@@ -31,6 +31,7 @@ func negotiate(accept string) (mediaType string, ok bool) {
 		name, parameters, _ := strings.Cut(strings.ToLower(strings.ReplaceAll(item, " ", "")), ";")
 		quality := 1.0
 		if _, text, found := strings.Cut(";"+parameters, ";q="); found {
+			text, _, _ = strings.Cut(text, ";")
 			quality, _ = strconv.ParseFloat(text, 64)
 		}
 		if name == "" || name == "application/*" || strings.HasPrefix(name, "*") {
