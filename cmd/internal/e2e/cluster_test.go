@@ -291,23 +291,23 @@ func (c *cluster) ready(name string) {
 	wait(c.t, name+" is ready", func() error { return testkit.CheckReady("http://" + addr) })
 }
 
-// wait tries until fn succeeds.
+// wait tries until fn succeeds. The pause after an attempt is as long as the attempt, within limits, so that one that
+// starts a process or reads a whole table leaves CPU time to the processes that it waits for.
 func wait(t *testing.T, what string, fn func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
+	const shortest = 50 * time.Millisecond
+	const longest = 500 * time.Millisecond
+	deadline := time.Now().Add(patience)
 	for {
+		began := time.Now()
 		err := fn()
 		if err == nil {
 			return
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if time.Now().After(deadline) {
 			t.Fatalf("%s: not after %v: %v", what, patience, err)
 		}
+		time.Sleep(min(max(time.Since(began), shortest), longest))
 	}
 }
 

@@ -49,6 +49,9 @@ func lastingBrowser(t *testing.T, language string, timeout time.Duration) contex
 	}
 	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.Flag("disable-quic", true),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("accept-lang", language), chromedp.WindowSize(1500, 1400), chromedp.WSURLReadTimeout(patience))
+	// Even without a window, Chromium would start a renderer for its own toolbar, which costs a second of CPU time.
+	opts = append(opts, chromedp.Flag("disable-features", "Translate,SpareRendererForSitePerProcess,InitialWebUI,"+
+		"PreloadTopChromeWebUI,WebUIReloadButton,WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup"))
 	ctx, cancel := chromedp.NewExecAllocator(context.Background(), opts...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
