@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"sluice/core/porttest"
 )
 
 // archiveWebSink is where the connector "web" of cda09143.tar.gz sends its records.
@@ -118,7 +120,8 @@ func (a archive) serveWebSink() func() string {
 
 // emptyNode starts a new cluster, and returns its node and the address of its schema registry.
 func (a archive) emptyNode() (n *node, registry string) {
-	n, registry = newNode(a.t, 1), freePort(a.t)
+	n = newNode(a.t, 1)
+	registry = porttest.Address(a.t)
 	a.write("empty.yaml", "schemaRegistry: {listen: '"+registry+"'}\ntiering: {location: '"+a.t.TempDir()+"'}")
 	n.process = a.launch("sluice core 1 serves", "sluice", append(n.args(), "-c", "empty.yaml")...)
 	return n, registry

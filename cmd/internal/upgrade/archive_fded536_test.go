@@ -22,6 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"sluice/core/porttest"
 )
 
 // Addresses of the additional parts of fded536.tar.gz.
@@ -221,7 +223,7 @@ func (a archive) checkUser() {
 		{map[string]string{"user": "alice"}, map[string]float64{"producer_byte_rate": 1_000_000}},
 	})
 
-	listener := freePort(t)
+	listener := porttest.Address(t)
 	a.write("sasl.yaml", "listeners: [{name: users, listen: '"+listener+"', login: {protocol: SASL_PLAINTEXT}}]")
 	a.core.stop()
 	a.launchCore("-c", "sasl.yaml")

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice/core/porttest"
 	"sluice/internal/testkit"
 )
 
@@ -29,7 +30,8 @@ type node struct {
 
 func newNode(t *testing.T, id int, join ...string) *node {
 	t.Helper()
-	return &node{id: id, data: filepath.Join(t.TempDir(), "core"), kafka: freePort(t), peer: freePort(t), http: freePort(t), join: join}
+	return &node{id: id, data: filepath.Join(t.TempDir(), "core"), kafka: porttest.Address(t),
+		peer: porttest.Address(t), http: porttest.Address(t), join: join}
 }
 
 func (n *node) run(t *testing.T, r release) {
@@ -68,7 +70,8 @@ type gateway struct {
 
 func newGateway(t *testing.T, core ...string) *gateway {
 	t.Helper()
-	return &gateway{data: filepath.Join(t.TempDir(), "edge"), mqtt: freePort(t), websocket: freePort(t), http: freePort(t), core: strings.Join(core, ",")}
+	return &gateway{data: filepath.Join(t.TempDir(), "edge"), mqtt: porttest.Address(t),
+		websocket: porttest.Address(t), http: porttest.Address(t), core: strings.Join(core, ",")}
 }
 
 func (g *gateway) run(t *testing.T, r release) {

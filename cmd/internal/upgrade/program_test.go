@@ -7,13 +7,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -203,26 +201,6 @@ func (p *process) stop() {
 	case <-time.After(patience):
 		p.t.Fatalf("%s has not stopped after %v\n%s", p.cmd.Path, patience, p.said())
 	}
-}
-
-// nextPort is tried next. It begins with the process's own number, as other runs may be on the machine.
-var nextPort atomic.Int32
-
-func init() { nextPort.Store(int32(os.Getpid() % 100 * 100)) }
-
-// freePort is an address that nobody listens on, below those that the kernel gives to outgoing connections.
-func freePort(t *testing.T) string {
-	t.Helper()
-	for range 10_000 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 12_000+nextPort.Add(1)%10_000)
-		l, err := net.Listen("tcp", addr)
-		if err == nil {
-			l.Close()
-			return addr
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
 }
 
 // wait tries until fn succeeds.

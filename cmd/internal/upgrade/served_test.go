@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sluice/core/porttest"
 )
 
 // What a release serves, this one serves on the same data: routes, fields of /status and of the commands' JSON, metrics, versions of Kafka's requests.
@@ -23,7 +25,7 @@ func TestServed(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old release) {
 		b := &box{t: t, core: newNode(t, 1), want: map[string][]string{}, states: map[string]string{}}
 		b.gateway = newGateway(t, b.core.kafka)
-		page := freePort(t)
+		page := porttest.Address(t)
 		b.start(old)
 		b.create()
 		bridge := b.bridge(old, page)
