@@ -4,10 +4,9 @@
 # Exit code 1: a case failed; 2: the test could not be run.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-OFFSET=${OFFSET:-18100}
 # shellcheck source=loadtest/commands/stack.sh
 . loadtest/commands/stack.sh
-tools=$PWD/.data/defaults tls_port=$((mqtt_port + 1))
+tools=$PWD/.data/defaults tls_port=$(reserve_port)
 
 .ci/venv.sh "$tools/python" awsiotsdk==1.31.0 || give_up "cannot install awsiotsdk"
 # Node-RED's runtime and its MQTT nodes with their dependencies, without the editor and the other nodes.
@@ -39,7 +38,6 @@ start edge
 
 cp loadtest/commands/node-red.mjs "$tools"
 node "$tools/node-red.mjs" "$mqtt_port" "$dir" >"$dir/node-red.log" 2>&1 &
-pids+=($!)
 
 python=$tools/python/bin/python
 if "$python" loadtest/commands/defaults.py "$tls_port" "$city/person/cluster.pem" "$dir/keys/lamp"; then

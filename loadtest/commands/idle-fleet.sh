@@ -11,7 +11,7 @@ sluice=$1 features=$2 minutes=${3:-60}
 . "$(dirname "${BASH_SOURCE[0]}")/stack.sh"
 
 unshare -n sleep infinity &
-host=$! pids+=("$host")
+host=$!
 await 10 test ! "/proc/$host/ns/net" -ef /proc/self/ns/net
 remote=(nsenter -n -t "$host")
 ip link add link0 type veth peer name link0 netns "$host"
@@ -24,7 +24,6 @@ sh -ec "$(up 10.0.0.1)"
 
 run() {
   "${@:2}" >"$dir/$1.out" 2>"$dir/$1.log" &
-  pids+=($!)
   await 120 test -s "$dir/$1.out" || give_up "$1 failed to start: $(tail -5 "$dir/$1.log")"
 }
 edge=$city/gateway-gw/edge.yaml more=(--gateways gw)

@@ -21,10 +21,6 @@ kafka() {
     -X "ssl.key.location=$city/gateway-$1/gateway.key" "${@:2}"
 }
 send() { echo "$1" | kafka sender -P -t sluice.commands.gw1; }
-background() {
-  "$@" &
-  pids+=($!)
-}
 
 # has TOPIC FILTER succeeds if a record of the topic passes a jq filter.
 has() { kafka sender -C -e -q -t "$1" 2>/dev/null | jq -es "any($2)" >/dev/null; }
@@ -50,9 +46,9 @@ for version in 4 5; do
     name=$client-$version
     send "{\"id\":\"$name\",\"device\":\"$name\",\"payload\":\"ping\"}"
     if [ $client = paho ]; then
-      background "$tools/python/bin/python" loadtest/commands/device.py "$mqtt_port" "$name" "$version"
+      "$tools/python/bin/python" loadtest/commands/device.py "$mqtt_port" "$name" "$version" &
     else
-      background node "$tools/device.mjs" "$mqtt_port" "$name" "$version"
+      node "$tools/device.mjs" "$mqtt_port" "$name" "$version" &
     fi
     state "$name" '.state == "succeeded" and .response == "pong ping"'
   done
@@ -65,7 +61,7 @@ mosquitto_pub -p "$mqtt_port" -q 1 -t '$sluice/responses/mosquitto/failed' -m 'n
 state mosquitto '.state == "failed" and .response == "no bulb"'
 
 send '{"id":"firmware","device":"plug1","topic":"cmnd/plug1/POWER","payload":"ON"}'
-background mosquitto_sub -p "$mqtt_port" -V 5 -i plug1 -q 1 -t 'cmnd/plug1/#' >/dev/null
+mosquitto_sub -p "$mqtt_port" -V 5 -i plug1 -q 1 -t 'cmnd/plug1/#' >/dev/null &
 state firmware '.state == "delivered" and .final'
 
 send '{"id":"curl","device":"meter-3","payload":"reset"}'

@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 # shellcheck source=loadtest/commands/stack.sh
 . loadtest/commands/stack.sh
-tools=.data/shadows dashboard=127.0.0.1:$((8090 + offset))
+tools=.data/shadows dashboard=$(reserve_address)
 
 .ci/venv.sh "$tools" awsiotsdk==1.31.0 || give_up "cannot install awsiotsdk"
 
@@ -50,9 +50,8 @@ check "the bridge drops the value" await 90 shows '.state == "in-sync" and .own.
 
 desired set --device lamp brightness=30
 check "the gateway has the new value" await 90 shows '.state == "differs"'
-kill -KILL "${pids[@]}"
+for job in $(jobs -p); do kill -KILL "$job"; done
 wait 2>/dev/null || true
-pids=()
 rm "$dir/edge.out"
 start edge
 check "a restarted gateway serves the shadow without the core" device offline

@@ -1,25 +1,9 @@
 # shellcheck shell=bash
 # Starts one node and one gateway for the scripts in this directory, and stops them on exit.
-# OFFSET moves the ports; the default is 18000.
-offset=${OFFSET:-18000}
-broker=127.0.0.1:$((9092 + offset)) mqtt_port=$((9000 + offset)) http=127.0.0.1:$((9080 + offset))
-dir=$(mktemp -d "${TMPDIR:-/tmp}/commands-XXXXXX")
+# shellcheck source=loadtest/harness.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../harness.sh" commands
+broker=$(reserve_address) mqtt_port=$(reserve_port) http=$(reserve_address)
 city=$dir/city
-pids=()
-
-give_up() {
-  echo "commands: $*" >&2
-  exit 2
-}
-
-finish() {
-  local status=$?
-  kill "${pids[@]}" 2>/dev/null || true
-  wait 2>/dev/null || true
-  if [ "$status" = 0 ]; then rm -rf "$dir"; else echo "commands: logs and data are left in $dir" >&2; fi
-}
-trap finish EXIT
-trap 'exit 130' INT TERM HUP
 
 # await SECONDS COMMAND... repeats a command until it succeeds.
 await() {
@@ -40,8 +24,7 @@ is_ready() {
 # start NAME runs `sluice NAME` with $dir/NAME.yaml, and waits until it is ready.
 start() {
   bin/sluice "$1" -c "$dir/$1.yaml" >"$dir/$1.out" 2>>"$dir/$1.log" &
-  pids+=($!)
-  await 60 is_ready "$1" || give_up "sluice $1 failed to start: $(tail -5 "$dir/$1.log")"
+  await_start "sluice $1" is_ready "$1"
 }
 
 # start_stack plain|tls GATEWAY_SETTINGS. With tls, the node requires certificates and denies what no role allows.
@@ -50,8 +33,8 @@ start_stack() {
   cat >"$dir/core.yaml" <<END
 data: $dir/core
 kafka: $broker
-node: 127.0.0.1:$((9093 + offset))
-http: 127.0.0.1:$((9644 + offset))
+node: $(reserve_address)
+http: $(reserve_address)
 END
   if [ "$1" = tls ]; then
     bin/sluice init "$city" --nodes 127.0.0.1 --gateways gw1,gw2,sender >/dev/null

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Copies a changing PostgreSQL table into a second database, through Debezium, a core node and the PostgreSQL sink. The
-# jars stay in .data/debezium. OFFSET moves the ports; the default is 17000.
+# jars stay in .data/debezium.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 tools=$PWD/.data/debezium
@@ -10,5 +10,5 @@ if ! cmp -s loadtest/debezium/pom.xml "$tools/pom.xml"; then
     -DoutputDirectory="$tools/jars"
   cp loadtest/debezium/pom.xml "$tools"
 fi
-OFFSET=${OFFSET:-17000} exec .ci/test.sh -tags e2e,debezium -count=1 -run '^TestDebeziumIntoPostgres$' \
+exec .ci/test.sh -tags e2e,debezium -count=1 -run '^TestDebeziumIntoPostgres$' \
   ./cmd/internal/e2e/

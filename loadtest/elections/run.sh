@@ -3,21 +3,18 @@
 #   loadtest/elections/run.sh           ELECTIONS=20 kills; SEED=n repeats the times between them; CLIENTS="java sarama" runs some of the clients
 # Each client has a topic, a producer and a group of two readers: the programs in loadtest/elections, with the settings that an application has. They tell a line for
 # each event, and loadtest/elections/tally counts: exit code 1 when a client lost, doubled or reordered a record, or got an error; 2 when the test could not be made.
-# What is fetched for them stays in .data/elections. OFFSET moves the ports of deploy/cluster.sh, here by 15000 where it is not set.
+# What is fetched for them stays in .data/elections.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+# shellcheck source=loadtest/harness.sh
+. loadtest/harness.sh elections
 programs=$PWD/loadtest/elections tools=$PWD/.data/elections
 read -ra clients <<<"${CLIENTS:-sarama async-sarama kafka-python confluent-kafka franz-go tuned-franz-go java}"
 elections=${ELECTIONS:-20} seed=${SEED:-$RANDOM}
-export OFFSET=${OFFSET:-15000}
-brokers=127.0.0.1:$((9092 + OFFSET)),127.0.0.1:$((9192 + OFFSET)),127.0.0.1:$((9292 + OFFSET))
-export SLUICE_BOOTSTRAP=$brokers SLUICE_HTTP=127.0.0.1:$((9644 + OFFSET)),127.0.0.1:$((9744 + OFFSET)),127.0.0.1:$((9844 + OFFSET))
 between_min_s=4 between_max_s=9
 whole_within_s=60   # a node is back after about two seconds
 written_within_s=130 # every client gives up a record after two minutes at most
 read_within_s=60
-
-give_up() { echo "elections: $*" >&2; exit 2; }
 
 # Once for each version of the clients, by the ordinary package commands.
 fetch() {
@@ -37,7 +34,7 @@ fetch() {
 
 declare -A pids=() # of the clients' programs, by CLIENT-ROLE
 begin() {  # CLIENT ROLE produce|consume
-  local command arguments=("$3" "$brokers" "elections-$1")
+  local command arguments=("$3" "$SLUICE_BOOTSTRAP" "elections-$1")
   [ "$3" = produce ] || arguments+=("elections-$1")
   case $1 in
     sarama | franz-go) command=("$tools/$1") ;;
@@ -49,7 +46,7 @@ begin() {  # CLIENT ROLE produce|consume
       '-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS' -cp "$tools/java:$tools/java/*" Elections) ;;
     *) give_up "unknown client $1" ;;
   esac
-  PYTHONDONTWRITEBYTECODE=1 "${command[@]}" "${arguments[@]}" >"$data/$1-$2.out" 2>"$data/$1-$2.log" </dev/null &
+  PYTHONDONTWRITEBYTECODE=1 "${command[@]}" "${arguments[@]}" >"$dir/$1-$2.out" 2>"$dir/$1-$2.log" </dev/null &
   pids[$1-$2]=$!
 }
 
@@ -60,14 +57,13 @@ end() {  # CLIENT-ROLE WITHIN: a program that does not end by itself, or badly, 
   kill -KILL "$pid" 2>/dev/null || true
   wait "$pid" || status=$?
   unset "pids[$1]"
-  [ "$status" = 0 ] || echo "$(date +%s%3N) error client exited with status $status, see $1.log" >>"$data/$1.out"
+  [ "$status" = 0 ] || echo "$(date +%s%3N) error client exited with status $status, see $1.log" >>"$dir/$1.out"
 }
 
-finish() {
-  local status=$? pid
-  for pid in "${pids[@]}"; do kill -KILL "$pid" 2>/dev/null || true; done
-  if [ -n "$cluster" ]; then kill "$cluster" 2>/dev/null || true; wait "$cluster" 2>/dev/null || true; fi
-  if [ "$status" = 0 ]; then rm -rf "$data"; else echo "elections: logs and data are left in $data" >&2; fi
+kill_clients_and_finish() {
+  local status=$?
+  kill -KILL "${pids[@]}" 2>/dev/null || true
+  finish "$status"
 }
 
 # Prints the nodes that lead something, once all nodes live and every replica is in sync.
@@ -84,7 +80,7 @@ whole() { leading=$(leaders); }
 await() {  # WITHIN WHAT COMMAND...
   local deadline=$((SECONDS + $1)) what=$2; shift 2
   until "$@"; do
-    [ "$SECONDS" -lt "$deadline" ] || give_up "timed out waiting for $what; see $data; cluster status: $(bin/sluice cluster status 2>&1)"
+    [ "$SECONDS" -lt "$deadline" ] || give_up "timed out waiting for $what; see $dir; cluster status: $(bin/sluice cluster status 2>&1)"
     sleep 0.1
   done
 }
@@ -98,10 +94,10 @@ elect() {  # kills the next node that leads something, and starts it again when 
   if [ "$wait" -gt 0 ]; then sleep "$((wait / 1000)).$(printf %03d $((wait % 1000)))"; fi
   until [[ " $leading " == *" $next "* ]]; do next=$((next % 3 + 1)); done
   echo "$(date +%T.%3N) kill node $next (current leaders: $leading)"
-  kill -KILL "$(cat "$data/core-$next.pid")"
+  kill -KILL "$(cat "$dir/core-$next.pid")"
   killed=$next killed_ms=$(now_ms)
   sleep 2
-  (setsid "$data/core-$next.sh" &)
+  (setsid "$dir/core-$next.sh" &)
 }
 
 joined() {  # CLIENT: has its group two members, and nothing to settle?
@@ -119,16 +115,8 @@ sys.exit(group["lag"] != 0)' 2>/dev/null
 }
 
 fetch || give_up "the clients could not be fetched or built; needs Go, Python with venv, Java with javac, and Maven"
-data=$(mktemp -d "${TMPDIR:-/tmp}/elections-XXXXXX")
-cluster=
-trap finish EXIT
-trap 'exit 130' INT TERM HUP
-deploy/cluster.sh "$data" >"$data/cluster.out" 2>&1 &
-cluster=$!
-until grep -q '^sluice cluster:' "$data/cluster.out"; do
-  kill -0 "$cluster" 2>/dev/null || give_up "$(cat "$data/cluster.out")"
-  sleep 0.1
-done
+trap kill_clients_and_finish EXIT
+start_cluster
 
 # A rebalance may rightly fail a commit. So both readers are there before the first record, and no election makes them rebalance.
 for client in "${clients[@]}"; do
@@ -138,7 +126,7 @@ for client in "${clients[@]}"; do
 done
 for client in "${clients[@]}"; do await 60 "the consumer group of $client" joined "$client"; done
 for client in "${clients[@]}"; do begin "$client" produce produce; done
-for client in "${clients[@]}"; do await 60 "the first record of $client" grep -q acked "$data/$client-produce.out"; done
+for client in "${clients[@]}"; do await 60 "the first record of $client" grep -q acked "$dir/$client-produce.out"; done
 
 echo "elections: $elections, SEED=$seed"
 RANDOM=$seed
@@ -154,7 +142,7 @@ for client in "${clients[@]}"; do
   deadline=$((SECONDS + read_within_s))
   until committed "$client"; do
     if [ "$SECONDS" -ge "$deadline" ]; then
-      echo "$(now_ms) error offsets are still uncommitted $read_within_s s after the last record" >>"$data/$client-consume-1.out"
+      echo "$(now_ms) error offsets are still uncommitted $read_within_s s after the last record" >>"$dir/$client-consume-1.out"
       break
     fi
     sleep 0.2
@@ -162,4 +150,4 @@ for client in "${clients[@]}"; do
 done
 for client in "${clients[@]}"; do end "$client-consume-1" 30; end "$client-consume-2" 30; done
 echo
-"$tools/tally" "$data" "${clients[@]}"
+"$tools/tally" "$dir" "${clients[@]}"

@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
 # Has a Flink job copy a topic exactly once, while the job fails once and a node is killed. Each record has to arrive once for readers of committed records.
 #   loadtest/flink/run.sh [NAMES...]      how Flink names its transactions, INCREMENTING or POOLING; none: both
-# RECORDS sets how many are copied, 60000 where it is not set. Flink comes from Maven and stays in .data/flink. OFFSET moves the ports, here by 17000 where it is not set.
+# RECORDS sets how many are copied, 60000 where it is not set. Flink comes from Maven and stays in .data/flink.
 # Exit code 1: records are missing or came twice; 2: the test could not be made.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+# shellcheck source=loadtest/harness.sh
+. loadtest/harness.sh flink
 tools=$PWD/.data/flink
-export OFFSET=${OFFSET:-17000} RECORDS=${RECORDS:-60000}
+export RECORDS=${RECORDS:-60000}
 names=("$@")
 [ $# -gt 0 ] || names=(INCREMENTING POOLING)
 within=300 # seconds for one copy
-
-give_up() { echo "flink: $*" >&2; exit 2; }
 
 fetch() {
   local stamp; stamp=$tools/$(cat loadtest/flink/{Copy.java,pom.xml} | sha256sum | cut -c1-16)
@@ -23,20 +23,8 @@ fetch() {
 }
 
 fetch || give_up "Flink could not be fetched, or the job not built; needs Java 17 with javac, and Maven"
-dir=$(mktemp -d "${TMPDIR:-/tmp}/flink-XXXXXX")
-deploy/cluster.sh "$dir" >"$dir/cluster.out" &
-cluster=$!
-finish() {
-  local status=$?
-  kill "$cluster" 2>/dev/null || true
-  wait 2>/dev/null || true
-  if [ "$status" = 0 ]; then rm -rf "$dir"; else echo "flink: logs and data are left in $dir" >&2; fi
-}
-trap finish EXIT
-trap 'exit 130' INT TERM HUP
-until [ -s "$dir/cluster.out" ]; do kill -0 "$cluster" 2>/dev/null || give_up "the cluster failed to start"; sleep 0.1; done
-BROKERS=127.0.0.1:$((9092 + OFFSET)),127.0.0.1:$((9192 + OFFSET)),127.0.0.1:$((9292 + OFFSET))
-export BROKERS
+start_cluster
+export BROKERS=$SLUICE_BOOTSTRAP
 
 failed=0
 for NAMES in "${names[@]}"; do

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Reads a bridge's history and the tables of the Iceberg sink with DuckDB, pyiceberg and Spark, and checks the rows.
 # Iceberg's Java library 1.4.2 plans a scan of both. The programs stay in .data/iceberg. ENGINES selects some of
-# the first three, such as duckdb,pyiceberg. OFFSET moves the ports.
+# the first three, such as duckdb,pyiceberg.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 tools=$PWD/.data/iceberg
@@ -16,5 +16,5 @@ download() { # POM DIRECTORY
 export OLD_ICEBERG_JARS=$tools/old-jars
 download loadtest/iceberg/pom.xml "$tools/jars"
 download loadtest/iceberg/old/pom.xml "$OLD_ICEBERG_JARS"
-OFFSET=${OFFSET:-17000} PATH=$PATH:$PWD/.data/seaweedfs/bin exec .ci/test.sh -tags e2e,engines -count=1 -p 1 \
+PATH=$PATH:$PWD/.data/seaweedfs/bin exec .ci/test.sh -tags e2e,engines -count=1 -p 1 \
   -timeout 20m -run '^TestOtherProgramsRead' ./bridge/ ./cmd/internal/e2e/

@@ -30,7 +30,7 @@ jar=("$lib"/kafka-clients-integration-tests-*-test.jar)
 status=0
 # The tests mostly wait, so several run at once, and the optimizing compiler would cost more CPU time than it saves.
 java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$classes:$lib/*" -Djar="${jar[0]}" -Dsuite="$suite" -Dout="$out" \
-  -Dsluice="${SLUICE:-$PWD/bin/sluice}" -Dworkers="${WORKERS:-6}" -Dport="${PORT:-24000}" kafkatests.Main "$@" ||
+  -Dsluice="${SLUICE:-$PWD/bin/sluice}" -Dworkers="${WORKERS:-6}" kafkatests.Main "$@" ||
   status=$?
 if [ "$status" = 1 ]; then
   echo "kafka-tests: the stack traces, logs and data of failed tests are in $out" >&2

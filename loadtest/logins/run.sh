@@ -3,16 +3,16 @@
 #   loadtest/logins/run.sh [CLIENT...]      java kcat kafka-python confluent-kafka sarama kafkajs sluice; none: all
 # The programs in loadtest/logins get BROKER, CA, MECHANISM, and NAME with PASSWORD, TOKEN, or CERT with KEY (files) in their environment. They print "ok" when they
 # have listed the topics, "refused" when the client says that the login was refused, or "error". A node refuses a certificate within TLS, where a client may not know why.
-# What is fetched for them stays in .data/logins. OFFSET moves the ports, here by 16000 where it is not set.
+# What is fetched for them stays in .data/logins.
 # Exit code 1: a client was let in or refused against expectation; 2: the test could not be made.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-programs=$PWD/loadtest/logins tools=$PWD/.data/logins offset=${OFFSET:-16000}
+# shellcheck source=loadtest/harness.sh
+. loadtest/harness.sh logins
+programs=$PWD/loadtest/logins tools=$PWD/.data/logins
 clients=("$@")
 [ $# -gt 0 ] || clients=(java kcat kafka-python confluent-kafka sarama kafkajs sluice)
 within=60 # seconds that a client has for a login, or for giving up: Java takes long to start on a busy machine
-
-give_up() { echo "logins: $*" >&2; exit 2; }
 
 # Once for each version of the clients, by the ordinary package commands.
 fetch() {
@@ -80,21 +80,10 @@ try() {  # CLIENT MECHANISM CREDENTIALS WANTED
 }
 
 fetch || give_up "the clients could not be fetched or built; needs Go, Python with venv, Java with javac, Maven, npm, and kcat"
-dir=$(mktemp -d "${TMPDIR:-/tmp}/logins-XXXXXX")
-pids=()
-finish() {
-  local status=$?
-  kill "${pids[@]}" 2>/dev/null || true
-  wait 2>/dev/null || true
-  if [ "$status" = 0 ]; then rm -rf "$dir"; else echo "logins: logs and data are left in $dir" >&2; fi
-}
-trap finish EXIT
-trap 'exit 130' INT TERM HUP
 bin/sluice init "$dir/city" --nodes 127.0.0.1 --gateways pump-7 >/dev/null
 "$tools/issuer" "$dir" "$dir/city/authority/clients" >"$dir/issuer.out" &
-pids+=($!)
 node=$dir/city/node-1
-passwords=127.0.0.1:$((9092 + offset)) certificates=127.0.0.1:$((9094 + offset)) open=127.0.0.1:$((9095 + offset))
+passwords=$(reserve_address) certificates=$(reserve_address) open=$(reserve_address) http=$(reserve_address)
 cat >"$dir/core.yaml" <<END
 data: $dir/data
 kafka: $passwords
@@ -104,19 +93,15 @@ listeners:
   - {name: LOCAL, listen: "$open"}
 tls: {kafka: {cert: $node/kafka.pem, key: $node/kafka.key}}
 tokens: {keys: $dir/keys.json, issuer: test, audience: [sluice]}
-node: 127.0.0.1:$((9093 + offset))
-http: 127.0.0.1:$((9644 + offset))
+node: $(reserve_address)
+http: $http
 END
-until [ -s "$dir/issuer.out" ]; do kill -0 "${pids[0]}" || give_up "the token issuer failed to start"; sleep 0.1; done
+await_start "the token issuer" test -s "$dir/issuer.out"
 bin/sluice core -c "$dir/core.yaml" >"$dir/core.out" 2>"$dir/core.log" &
-pids+=($!)
-until bin/sluice healthz --ready --http "127.0.0.1:$((9644 + offset))" &>/dev/null; do
-  kill -0 "${pids[1]}" 2>/dev/null || give_up "$(cat "$dir/core.log")"
-  sleep 0.1
-done
+await_start "the node" bin/sluice healthz --ready --http "$http"
 bin/sluice user add pump-7 -b "$open" --password-file <(echo 'correct horse') >/dev/null
 
-export CA=$dir/city/authority/clients.pem endpoint programs tools dir
+export CA=$dir/city/authority/clients.pem endpoint programs tools dir suite
 endpoint=$(cat "$dir/issuer.out")
 FUNCTIONS=$(declare -f login kcat_login sluice_login give_up)
 export FUNCTIONS

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
-from cluster import NODES, SERVERS, Process, active, await_health, status, until
+from cluster import NODES, PORTS, SERVERS, Process, active, await_health, status, until
 
 LIMIT = 15  # seconds until a device is acknowledged again
 SLUICE = Path(__file__).parents[2] / "bin" / "sluice"
@@ -61,13 +61,13 @@ def other_settings_and_an_expired_certificate(data: str) -> Iterator[str]:
 
     subprocess.run(["openssl", "genpkey", "-algorithm", "ed25519", "-out", key], check=True)
     certify(365)
-    tls = f"mqtt: {{tls: {{listen: '{SERVERS[name]}:8883', cert: {certificate}, key: {key}}}}}\n"
+    tls = f"mqtt: {{tls: {{listen: '{SERVERS[name]}:{PORTS[8883]}', cert: {certificate}, key: {key}}}}}\n"
     config.write_text(Path(data, "edge.yaml").read_text() + tls)
     with rewritten(Process(data, name), ".sh", "edge.yaml", config.name):
         await_health()
         await_alarm("differ in mqtt.tls")
         while (other := active()) != name:
-            arguments = ["--data", str(Path(data, other)), "--http", f"{SERVERS[other]}:8080"]
+            arguments = ["--data", str(Path(data, other)), "--http", f"{SERVERS[other]}:{PORTS[8080]}"]
             subprocess.run([SLUICE, "edge", "handover", *arguments], check=True)
             await_health()
         certify(0)
@@ -96,7 +96,7 @@ def await_alarm(part: str) -> None:
 
 
 def acknowledged() -> bool:
-    command = "timeout 2 mosquitto_pub -h 127.0.0.1 -d -q 1 -t canary -m canary"
+    command = f"timeout 2 mosquitto_pub -h 127.0.0.1 -p {PORTS[1883]} -d -q 1 -t canary -m canary"
     return "received PUBACK" in subprocess.run(command.split(), capture_output=True, text=True).stdout
 
 

@@ -14,8 +14,11 @@ from typing import Any
 
 import paho.mqtt.client as paho
 
+# The reserved ports, by the default that each replaces.
+PORTS = {n: int(os.environ[f"PORT_{n}"]) for n in (1883, 8080, 8883, 9092, 9093, 9192, 9193, 9292, 9293)}
 SERVERS = {f"edge-{n}": f"127.0.0.1{n}" for n in (1, 2, 3)}
-NODES = {f"core-{n}": 8992 + 100 * n for n in (1, 2, 3)}  # their Kafka ports
+NODES = {f"core-{n}": PORTS[8992 + 100 * n] for n in (1, 2, 3)}  # their Kafka ports
+PEERS = {f"core-{n}": PORTS[8993 + 100 * n] for n in (1, 2, 3)}  # their node-to-node ports
 BROKERS = ",".join(f"127.0.0.1:{port}" for port in NODES.values())
 TIMEOUT = 180  # seconds for anything to happen
 
@@ -33,7 +36,7 @@ def until(what: str, condition: Callable[[], Any]) -> Any:
 
 def status(server: str) -> dict[str, Any]:
     try:
-        with urllib.request.urlopen(f"http://{SERVERS[server]}:8080/status", timeout=1) as response:
+        with urllib.request.urlopen(f"http://{SERVERS[server]}:{PORTS[8080]}/status", timeout=1) as response:
             return json.load(response)["replication"]
     except OSError:
         return {"role": "down", "standbys": []}
@@ -91,7 +94,7 @@ class Process:
         if wiped:
             shutil.rmtree(self.path)
         if wiped and self.name in NODES:
-            others = ",".join(f"127.0.0.1:{port + 1}" for name, port in NODES.items() if name != self.name)
+            others = ",".join(f"127.0.0.1:{port}" for name, port in PEERS.items() if name != self.name)
             environment["JOIN"] = f"--join {others} --replace"
         subprocess.run(["setsid", "--fork", self.path.with_suffix(".sh")], env=environment, check=True)
         until(f"{self.name} has started", lambda: self.pid() != before)
@@ -121,7 +124,7 @@ class Client:
         self.paho.reconnect_delay_set(1, 1)
         if will:
             self.paho.will_set(will, name, qos=1)
-        self.paho.connect_async(host, 1883, keepalive=20, **options)
+        self.paho.connect_async(host, PORTS[1883], keepalive=20, **options)
         self.paho.loop_start()
         until(f"{name} connects", self.paho.is_connected)
 

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import ailments
-from cluster import NODES, SERVERS, Client, Process, active, await_health, kcat, until
+from cluster import NODES, PORTS, SERVERS, Client, Process, active, await_health, kcat, until
 
 stopping = threading.Event()
 thread_errors: list[threading.ExceptHookArgs] = []
@@ -40,7 +40,8 @@ def mosquitto_publisher(qos: int) -> tuple[threading.Thread, Callable[[], set[st
         number = 0
         while not stopping.wait(0.2):
             number += 1
-            command = f"timeout 20 mosquitto_pub -h 127.0.0.1 -d -q {qos} -t load/{name} -m {name}-{number}"
+            command = f"timeout 20 mosquitto_pub -h 127.0.0.1 -p {PORTS[1883]} -d -q {qos}"
+            command += f" -t load/{name} -m {name}-{number}"
             log = subprocess.run(command.split(), capture_output=True, text=True).stdout
             if "received PUBACK" in log or "received PUBCOMP" in log:
                 acknowledged.add(f"{name}-{number}")
@@ -94,7 +95,7 @@ def verify(where: str, read: Callable[[], list[str]], acknowledged: set[str], ex
 def main(data: str, faults: int, seed: int) -> bool:
     print(f"{faults} faults with SEED={seed}")
     subscriber, log = Client("paho-subscriber").subscribe("load/#", 2), Path(data, "mosquitto_sub.out")
-    subscribe = "mosquitto_sub -h 127.0.0.1 -c -i mosquitto-subscriber -q 1 -t load/#".split()
+    subscribe = f"mosquitto_sub -h 127.0.0.1 -p {PORTS[1883]} -c -i mosquitto-subscriber -q 1 -t load/#".split()
     subprocess.run([*subscribe, "-E"], check=True)
     with log.open("w") as out, subprocess.Popen(subscribe, stdout=out) as mosquitto:
         try:

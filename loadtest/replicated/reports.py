@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
-from cluster import SERVERS, Client, Process, active, await_health, until
+from cluster import PORTS, SERVERS, Client, Process, active, await_health, until
 
 data = sys.argv[1]
 
@@ -115,7 +115,7 @@ def wills_are_published_unless_their_clients_return() -> None:
 def thousands_of_devices_connect_and_subscribe_at_once() -> None:
     """nats-io/nats-server #3116, #6191"""
     with ExitStack() as stack:
-        devices = [stack.enter_context(socket.create_connection(("127.0.0.1", 1883), 120)) for _ in range(2000)]
+        devices = [stack.enter_context(socket.create_connection(("127.0.0.1", PORTS[1883]), 120)) for _ in range(2000)]
         for number, device in enumerate(devices):  # CONNECT with a persistent session, and SUBSCRIBE with QoS 1
             name = b"\x00\x05%05d" % number
             device.sendall(b"\x10\x11\x00\x04MQTT\x04\x00\x00\x00" + name + b"\x82\x0a\x00\x01" + name + b"\x01")

@@ -2,10 +2,11 @@
 # Tests the schema registry with third-party clients on their default settings, in Avro, Protobuf and JSON Schema.
 #   loadtest/schema-registry/run.sh [CLIENT...]     confluent-kafka confluent-js kafkajs franz-go; by default all
 # Each program gets BROKER and REGISTRY in its environment. The clients are installed in .data/schema-registry.
-# OFFSET moves the ports, by default by 17000.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-programs=$PWD/loadtest/schema-registry tools=$PWD/.data/schema-registry offset=${OFFSET:-17000}
+# shellcheck source=loadtest/harness.sh
+. loadtest/harness.sh schema-registry
+programs=$PWD/loadtest/schema-registry tools=$PWD/.data/schema-registry
 clients=("$@")
 [ $# -gt 0 ] || clients=(confluent-kafka confluent-js kafkajs franz-go)
 
@@ -20,17 +21,11 @@ if [ ! -e "$stamp" ]; then
   touch "$stamp"
 fi
 
-data=$(mktemp -d)
-export BROKER=127.0.0.1:$((9092 + offset)) REGISTRY=http://127.0.0.1:$((8081 + offset))
-http=127.0.0.1:$((9644 + offset))
-bin/sluice core --data "$data/core" --kafka "$BROKER" --node 127.0.0.1:0 --http "$http" \
-  --schema-registry "${REGISTRY#http://}" >"$data/log" 2>&1 &
-node_pid=$!
-trap 'kill "$node_pid" 2>/dev/null; wait "$node_pid" || true; rm -rf "$data"' EXIT
-until bin/sluice healthz --ready --http "$http" &>/dev/null; do
-  kill -0 "$node_pid" 2>/dev/null || { cat "$data/log" >&2; exit 2; }
-  sleep 0.1
-done
+BROKER=$(reserve_address) REGISTRY=http://$(reserve_address) http=$(reserve_address)
+export BROKER REGISTRY
+bin/sluice core --data "$dir/core" --kafka "$BROKER" --node 127.0.0.1:0 --http "$http" \
+  --schema-registry "${REGISTRY#http://}" >"$dir/core.log" 2>&1 &
+await_start "the node" bin/sluice healthz --ready --http "$http"
 
 run() {
   case $1 in

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the Spark example of docs/data/analytics.md against a core node and a bridge. PySpark and its jars stay in
-# .data/spark. OFFSET moves the ports; the default is 17000.
+# .data/spark.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 tools=$PWD/.data/spark
@@ -11,4 +11,4 @@ if ! cmp -s loadtest/spark/pom.xml "$tools/pom.xml"; then
     -DoutputDirectory="$tools/jars"
   cp loadtest/spark/pom.xml "$tools"
 fi
-OFFSET=${OFFSET:-17000} exec .ci/test.sh -tags e2e,spark -count=1 -run '^TestSparkExample$' ./cmd/internal/e2e/
+exec .ci/test.sh -tags e2e,spark -count=1 -run '^TestSparkExample$' ./cmd/internal/e2e/

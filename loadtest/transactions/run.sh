@@ -6,18 +6,17 @@
 #   copier       Kafka's TransactionalMessageCopier with random aborts (KIP-890), verified by a read_committed consumer
 #   older-copier the same program from Kafka 3.9, which uses the protocol before KIP-890
 # Exit code 1 if a checker fails or a node logs a rejected or missed marker; 2 if the test could not run.
-# BASE is the first of the ports (default 21500), RECORDS the number of records for each copier (default 2000).
+# RECORDS is the number of records for each copier (default 2000).
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+# shellcheck source=loadtest/harness.sh
+. loadtest/harness.sh transactions
 kit=$1; shift
 [ $# -gt 0 ] || set -- franz-go copier older-copier
 export KIT_CACHE=${KIT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/sluice-kit}
-sluice=${SLUICE_BIN:-$PWD/bin}/sluice base=${BASE:-21500} records=${RECORDS:-2000}
+sluice=${SLUICE_BIN:-$PWD/bin}/sluice records=${RECORDS:-2000}
 older_version=3.9.1 older_jars=$PWD/.data/transactions
 limit_s=1200 # for one checker; far above its usual time, so that only a hang reaches it
-export SLUICE_BOOTSTRAP=127.0.0.1:$((base + 10)),127.0.0.1:$((base + 20)),127.0.0.1:$((base + 30))
-
-give_up() { echo "transactions: $*" >&2; exit 2; }
 
 [ -x "$kit/kit" ] || give_up "no kit at $kit: set KIT=path"
 "$kit/kit" setup franz-go java >/dev/null || give_up "cannot set up the kit"
@@ -28,26 +27,15 @@ for artifact in kafka-clients kafka-tools; do
     give_up "cannot download $artifact $older_version"
 done
 
-data=$(mktemp -d "${TMPDIR:-/tmp}/sluice-transactions.XXXXXX")
-# shellcheck disable=SC2317 # called by the trap
-finish() {
-  local status=$? job
-  for job in $(jobs -p); do kill "$job" 2>/dev/null || true; done
-  wait
-  if [ "$status" = 0 ]; then rm -rf "$data"; else echo "transactions: logs and data are in $data" >&2; fi
-}
-trap finish EXIT
-
-seeds=127.0.0.1:$((base + 11)),127.0.0.1:$((base + 21)),127.0.0.1:$((base + 31))
 for n in 1 2 3; do
-  port=$((base + 10 * n))
-  "$sluice" core --id "$n" --data "$data/core-$n" --kafka "127.0.0.1:$port" --node "127.0.0.1:$((port + 1))" \
-    --http "127.0.0.1:$((port + 2))" --join "$seeds" >"$data/core-$n.log" 2>&1 &
+  kafka[n]=$(reserve_address) node[n]=$(reserve_address) http[n]=$(reserve_address)
 done
+export SLUICE_BOOTSTRAP=${kafka[1]},${kafka[2]},${kafka[3]}
 for n in 1 2 3; do
-  curl -sf -o /dev/null --retry 120 --retry-delay 1 --retry-all-errors "127.0.0.1:$((base + 10 * n + 2))/readyz" ||
-    give_up "node $n did not start"
+  "$sluice" core --id "$n" --data "$dir/core-$n" --kafka "${kafka[n]}" --node "${node[n]}" --http "${http[n]}" \
+    --join "${node[1]},${node[2]},${node[3]}" >"$dir/core-$n.log" 2>&1 &
 done
+for n in 1 2 3; do await_start "the cluster" curl -f "${http[n]}/readyz"; done
 
 # Moves every topic to the other of two replica orders, so each partition returns to the shard that it left. The
 # coordinators move in every fourth round. A move fails if a checker has just deleted the topic.
@@ -63,7 +51,7 @@ move_forever() {
     sleep 0.5
   done
 }
-move_forever >"$data/moves" 2>"$data/moves.log" &
+move_forever >"$dir/moves" 2>"$dir/moves.log" &
 
 franz_go() (
   cd "$(cat "$KIT_CACHE/franz-go/package-dir")"
@@ -79,8 +67,8 @@ copy() {  # NAME CLASSPATH
     --max-messages "$records" --transactional-id "$1" --transaction-size 10 --consumer-group "$1" \
     --enable-random-aborts --group-mode --use-group-metadata || return
   "$kit/java/kafka" console-consumer --bootstrap-server "$SLUICE_BOOTSTRAP" --topic "$1-out" --partition 0 \
-    --offset earliest --isolation-level read_committed --timeout-ms 30000 | grep -x '[0-9]*' >"$data/$1.copy"
-  cmp "$data/$1.copy" <(seq "$records") && "$sluice" topic delete "$1-in" "$1-out"
+    --offset earliest --isolation-level read_committed --timeout-ms 30000 | grep -x '[0-9]*' >"$dir/$1.copy"
+  cmp "$dir/$1.copy" <(seq "$records") && "$sluice" topic delete "$1-in" "$1-out"
 }
 
 check() {  # CHECKER
@@ -94,12 +82,12 @@ check() {  # CHECKER
 
 status=0
 for checker in "$@"; do
-  began=$SECONDS before=$(wc -l <"$data/moves") result=PASS
-  check "$checker" >"$data/$checker.log" 2>&1 || result=FAIL
-  moves=$(($(wc -l <"$data/moves") - before))
+  began=$SECONDS before=$(wc -l <"$dir/moves") result=PASS
+  check "$checker" >"$dir/$checker.log" 2>&1 || result=FAIL
+  moves=$(($(wc -l <"$dir/moves") - before))
   ((moves > 0)) || result=FAIL
   echo "$result $checker: $((SECONDS - began)) s, $moves topic moves"
-  [ "$result" = PASS ] || { status=1; tail -20 "$data/$checker.log"; }
+  [ "$result" = PASS ] || status=1
 done
-if grep -E 'partition (rejected|missed) a transaction marker' "$data"/core-*.log; then status=1; fi
+if grep -E 'partition (rejected|missed) a transaction marker' "$dir"/core-*.log; then status=1; fi
 exit "$status"

@@ -11,12 +11,10 @@ import java.util.Comparator;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.regex.Pattern;
@@ -26,8 +24,6 @@ import java.util.stream.Stream;
 public final class Main {
     /** Longer than the longest wait in a test, so that a test reports its own failure. */
     private static final int TEST_TIMEOUT_SECONDS = 240;
-    /** Clusters take turns on these ports, so that the clients of a failed test do not reach the next cluster. */
-    private static final int PORT_RANGE = 900;
     private static final int SUMMARY_CHARS = 300;
     /** These tests count events in static fields that they share, so they run one at a time. */
     private static final Pattern STATIC_STATE = Pattern.compile("Interceptor|ClusterResourceListener");
@@ -38,14 +34,9 @@ public final class Main {
     private final Path suite = Path.of(System.getProperty("suite"));
     private final Path out = Path.of(System.getProperty("out"));
     private final PrintStream report = System.out;
-    private final BlockingQueue<Integer> ports = new LinkedBlockingQueue<>();
     private final List<Expected> expected = Expected.read(suite.resolve("expected-failures.txt"));
 
-    private Main() throws IOException {
-        for (int offset = 0; offset + SluiceCluster.PORTS <= PORT_RANGE; offset += SluiceCluster.PORTS) {
-            ports.add(Integer.getInteger("port") + offset);
-        }
-    }
+    private Main() throws IOException {}
 
     /** The arguments select tests: "quick", or regular expressions that are searched for in Class#method. */
     public static void main(String[] args) {
@@ -101,10 +92,8 @@ public final class Main {
     private Result run(TestCase test) throws IOException, InterruptedException {
         long began = System.nanoTime();
         Path dir = Files.createDirectories(out.resolve(test.name().replaceAll("[#/]", ".")));
-        int port = ports.take();
-        SluiceCluster cluster = new SluiceCluster(sluice, dir, port, test.config());
+        SluiceCluster cluster = new SluiceCluster(sluice, dir, test.config());
         Throwable failure = attempt(test, cluster);
-        ports.add(port);
 
         Expected listed = expected.stream().filter(e -> e.covers(test)).findFirst().orElse(null);
         Result result = listed == null ? Result.PASS : Result.XPASS;

@@ -5,31 +5,35 @@ import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.net.HttpURLConnection;
 import java.net.Proxy;
+import java.net.Socket;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** One Sluice process on three consecutive loopback ports: Kafka, nodes and HTTP. */
+/** One Sluice process on three loopback ports: Kafka, nodes and HTTP. */
 final class Node {
-    static final int PORTS = 3;
+    /** Kept until the run ends, so that the clients of a failed test do not reach a later cluster. */
+    private static final List<Socket> RESERVED = new CopyOnWriteArrayList<>();
     private static final int HTTP_TIMEOUT_MS = 60_000;
     private static final Pattern METADATA_INDEX = Pattern.compile("(?m)^sluice_controller_metadata_index (\\d+)");
     private static boolean exiting;
 
     final int id;
-    final int port;
+    final int port = reservePort();
     final Path data;
+    private final int httpPort = reservePort();
     private final ProcessBuilder command;
     private final Path log;
     private volatile Process process;
     private boolean closed;
 
-    Node(Path sluice, Path dir, int id, int port, String yaml) throws IOException {
+    Node(Path sluice, Path dir, int id, int nodePort, String yaml) throws IOException {
         this.id = id;
-        this.port = port;
         data = dir.resolve("data" + id);
         log = dir.resolve(id + ".log");
         Path config = Files.writeString(dir.resolve(id + ".yaml"), """
@@ -38,10 +42,23 @@ final class Node {
                 kafka: %s
                 node: %s
                 http: %s
-                """.formatted(id, data, address(port), address(port + 1), address(port + 2)) + yaml);
+                """.formatted(id, data, address(port), address(nodePort), address(httpPort)) + yaml);
         command = new ProcessBuilder(sluice.toString(), "core", "-c", config.toString())
                 .redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()));
+    }
+
+    /** Binds a socket without listening, as core/porttest does. The system then assigns the port to no other one. */
+    static int reservePort() {
+        Socket socket = new Socket();
+        RESERVED.add(socket);
+        try {
+            socket.setReuseAddress(true);
+            socket.bind(null);
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        return socket.getLocalPort();
     }
 
     static String address(int port) {
@@ -118,7 +135,7 @@ final class Node {
     }
 
     private String get(String path) throws IOException {
-        URI uri = URI.create("http://" + address(port + 2) + path);
+        URI uri = URI.create("http://" + address(httpPort) + path);
         HttpURLConnection connection = (HttpURLConnection) uri.toURL().openConnection(Proxy.NO_PROXY);
         connection.setConnectTimeout(HTTP_TIMEOUT_MS);
         connection.setReadTimeout(HTTP_TIMEOUT_MS);

@@ -47,8 +47,6 @@ import org.apache.kafka.server.fault.FaultHandlerException;
 
 /** The cluster that Kafka's tests get: Sluice processes behind the interface of Kafka's test kit. */
 final class SluiceCluster implements ClusterInstance {
-    /** The largest cluster that a test asks for has four nodes. */
-    static final int PORTS = 4 * Node.PORTS;
     private static final Duration WAIT = Duration.ofSeconds(60);
     private static final int POLL_MS = 50;
     private static final int VOTERS = 3;
@@ -58,21 +56,19 @@ final class SluiceCluster implements ClusterInstance {
 
     private final ClusterConfig config;
     private final List<Node> nodes = new ArrayList<>();
-    /** Close the clients that a test leaves open. They would create topics in the next cluster on these ports. */
+    /** Close the clients that a test leaves open. */
     private final List<Runnable> closers = new CopyOnWriteArrayList<>();
     private volatile Admin control;
 
-    SluiceCluster(Path sluice, Path dir, int firstPort, ClusterConfig config) throws IOException {
+    SluiceCluster(Path sluice, Path dir, ClusterConfig config) throws IOException {
         this.config = config;
         int size = config.numBrokers();
-        if (size * Node.PORTS > PORTS) {
-            throw new IllegalArgumentException("a test asks for " + size + " nodes: raise SluiceCluster.PORTS");
-        }
-        String join = size == 1 ? "" : IntStream.range(0, size)
-                .mapToObj(id -> "'" + Node.address(firstPort + id * Node.PORTS + 1) + "'")
+        int[] nodePorts = IntStream.generate(Node::reservePort).limit(size).toArray();
+        String join = size == 1 ? "" : IntStream.of(nodePorts)
+                .mapToObj(port -> "'" + Node.address(port) + "'")
                 .collect(Collectors.joining(", ", "join: [", "]\n"));
         for (int id = 0; id < size; id++) {
-            nodes.add(new Node(sluice, dir, id, firstPort + id * Node.PORTS, join + Setup.of(config, id).yaml()));
+            nodes.add(new Node(sluice, dir, id, nodePorts[id], join + Setup.of(config, id).yaml()));
         }
     }
 
