@@ -11,6 +11,7 @@ import (
 	"sluice/bridge/stream"
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/exposition"
+	"sluice/cmd/internal/machine"
 	"sluice/cmd/internal/proc"
 	"sluice/edge/device"
 )
@@ -36,7 +37,9 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(u
 	if err != nil {
 		return err
 	}
-	b.reload.catchHangups()
+	if !machine.Simulated() {
+		b.reload.catchHangups()
+	}
 	if err := proc.AfterNetwork(ctx, logger, b.Listen); err != nil {
 		if ctx.Err() != nil {
 			return nil // stopped while waiting for the address
@@ -64,10 +67,13 @@ func Open(c Config, logger *slog.Logger) (_ *Bridge, err error) {
 	if err := stream.LintRules(c.Alerts.Set.Rules); err != nil {
 		b.reload.logger.Warn("an alert rule can never match", "error", err)
 	}
-	b.Bridge, err = bridge.Open(c.Config, bridge.Options{
+	o := bridge.Options{
 		Logger: logger, Rules: c.Alerts.Set.Rules, Notify: c.Alerts.Set.Notify, Reloader: b.reload,
 		ReadUsers: readUsers, SetPassword: SetPassword, Exposition: exposition.Text,
-	})
+	}
+	o.Machine.Listen = machine.Listen
+	o.Machine.Dial = machine.Dial
+	b.Bridge, err = bridge.Open(c.Config, o)
 	if err != nil {
 		return nil, err
 	}

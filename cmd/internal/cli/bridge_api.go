@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/machine"
 	"sluice/core/hint"
 	"sluice/core/tlsfile"
 )
@@ -118,6 +119,7 @@ func (b *Bridge) Open(c *cobra.Command) (err error) {
 	}
 	b.login, b.client = login.Header, &http.Client{Transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: source.Client(b.base.Hostname()), DisableKeepAlives: true,
+		DialContext: machine.Dial,
 	}}
 	return nil
 }

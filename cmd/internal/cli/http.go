@@ -69,14 +69,20 @@ var (
 		"omit the --tls flags, or set tls.http in the node's configuration")
 )
 
-// open creates the client. Without DialDualStack, fasthttp would not connect to IPv6 addresses.
+// newWebClient sets DialDualStack, without which fasthttp would not connect to IPv6 addresses.
+func newWebClient(config *tls.Config) *fasthttp.Client {
+	web := &fasthttp.Client{DialDualStack: true, TLSConfig: config}
+	if dial := machine.Dial; dial != nil {
+		web.Dial = func(addr string) (net.Conn, error) { return dial(context.Background(), "tcp", addr) }
+	}
+	return web
+}
+
+// open creates the client.
 func (d *HTTPClient) open(c *cobra.Command) error {
 	d.once.Do(func() {
 		d.config, d.err = d.tlsConfig(c)
-		d.web = &fasthttp.Client{DialDualStack: true, TLSConfig: d.config}
-		if dial := machine.Dial; dial != nil {
-			d.web.Dial = func(addr string) (net.Conn, error) { return dial(context.Background(), "tcp", addr) }
-		}
+		d.web = newWebClient(d.config)
 		if d.config == nil && d.Anonymous {
 			d.web.TLSConfig = &tls.Config{InsecureSkipVerify: true}
 		}

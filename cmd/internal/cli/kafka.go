@@ -55,13 +55,7 @@ func (n *Connection) AddFlags(c *cobra.Command) {
 func (n *Connection) dialer(config *tls.Config) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	dialError := new(atomic.Pointer[net.OpError])
 	n.dialError = dialError
-	plain := &net.Dialer{Timeout: min(n.Timeout, 10*time.Second)}
-	dial := plain.DialContext
-	if config != nil {
-		dial = (&tls.Dialer{NetDialer: plain, Config: config}).DialContext
-	} else if machine.Dial != nil {
-		dial = machine.Dial
-	}
+	dial := machine.Dialer(min(n.Timeout, 10*time.Second), config)
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
 		if op, ok := errors.AsType[*net.OpError](err); ok {

@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/valyala/fasthttp"
-
 	"sluice/cmd/internal/conf"
 )
 
@@ -34,7 +32,7 @@ func startingNode(bootstrap []string) string {
 // notReady returns why the node with an HTTP address is not ready, or "" if it is ready or does not respond.
 func notReady(addr string) string {
 	web := HTTPClient{Anonymous: true, Timeout: startingTimeout}
-	web.web = &fasthttp.Client{DialDualStack: true, TLSConfig: &tls.Config{InsecureSkipVerify: true}} // sends no secret
+	web.web = newWebClient(&tls.Config{InsecureSkipVerify: true}) // sends no secret
 	if reason, ok := errors.AsType[RejectedError](web.callNode(addr, http.MethodGet, "/readyz", nil, nil)); ok {
 		return fmt.Sprintf("the node at %s is running, but not ready: %v", addr, reason)
 	}

@@ -13,6 +13,7 @@ import (
 	"sluice/cmd/internal/buildinfo"
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/exposition"
+	"sluice/cmd/internal/machine"
 	"sluice/cmd/internal/proc"
 	"sluice/core/payload/decode"
 	"sluice/core/rest"
@@ -28,7 +29,8 @@ func Run(ctx context.Context, config Config, logger *slog.Logger, serving func(h
 	defer remove()
 	o := connect.Options{Brokers: config.Core, Logger: logger.With("component", "connect")}
 	conf.LogBOM(logger, config.SASL.PasswordFile, config.SASL.TokenFile)
-	if o.KgoOptions, err = client.Options(config.TLS, config.SASL, logger.With("component", "tls")); err != nil {
+	o.KgoOptions, err = client.OptionsOver(machine.Dial, config.TLS, config.SASL, logger.With("component", "tls"))
+	if err != nil {
 		return err
 	}
 	if o.Mappings, err = decode.Open(config.Mappings); err != nil {
@@ -78,7 +80,7 @@ func listen(
 		server, err = rest.Open(rest.Options{
 			Listen: address, Health: runner.Health, Version: buildinfo.Version(), Handlers: handlers,
 			Exposition: exposition.Text, Components: components, Logger: logger.With("component", "http"),
-			Routes: map[string]rest.Route{"/readyz": ready},
+			Routes: map[string]rest.Route{"/readyz": ready}, OpenListener: machine.Listen,
 		})
 		return err
 	})

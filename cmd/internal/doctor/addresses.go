@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"sluice/cmd/internal/machine"
 )
 
 // Told is an address that clients are told.
@@ -82,7 +84,7 @@ func (m *Machine) connect(ctx context.Context, t Told) reached {
 	defer cancel()
 	dial := m.Dial
 	if dial == nil {
-		dial = new(net.Dialer).DialContext
+		dial = machine.Dialer(0, nil)
 	}
 	conn, err := dial(ctx, "tcp", t.Addr)
 	if err != nil || !t.Secure {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 
+	"sluice/cmd/internal/machine"
 	"sluice/internal/checklist"
 )
 
@@ -44,6 +45,7 @@ func askBridge(ctx context.Context, url string) (code int, reason string, err er
 	}
 	client := http.Client{Transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+		DialContext: machine.Dial,
 	}}
 	resp, err := client.Do(req)
 	if err != nil {

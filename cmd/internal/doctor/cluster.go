@@ -3,7 +3,6 @@ package doctor
 import (
 	"context"
 	"errors"
-	"sync"
 
 	"sluice/core/replica"
 )
@@ -17,7 +16,7 @@ type Cluster struct {
 	Disks    func() ([]replica.NodeDisk, error) // with their reserves, as far as the node that answers knows them
 	Links    func() ([]replica.NodeLinks, error)
 
-	visited sync.Once
+	visited Once
 	seen    []visit // valid after visited
 }
 

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice/cmd/internal/machine"
 	"sluice/core/meta"
 	"sluice/core/replica"
 	"sluice/core/rest"
@@ -91,7 +92,9 @@ func askBy(ctx context.Context, url string) (v visit, err error) {
 	if err != nil {
 		return v, err
 	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} // a proxy of the environment is not meant
+	client := http.Client{Transport: &http.Transport{ // no proxy from the environment
+		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DialContext: machine.Dial,
+	}}
 	before := time.Now()
 	resp, err := client.Do(req)
 	after := time.Now()

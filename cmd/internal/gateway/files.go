@@ -14,6 +14,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 
 	"sluice/cmd/internal/follow"
+	"sluice/cmd/internal/machine"
 	"sluice/core/tlsfile"
 	"sluice/core/vfs"
 	"sluice/edge"
@@ -34,7 +35,8 @@ type watcher struct {
 
 // newWatcher finds what c names. It also returns the gateway's part of c, with a certificate for the MQTT listener that follows its files.
 func newWatcher(fs vfs.FS, c Config, r *layers, logger *slog.Logger) (*watcher, edge.Config, error) {
-	w := &watcher{logger: logger.With("component", "files"), set: metrics.NewSet(), signals: c.clock == nil}
+	w := &watcher{logger: logger.With("component", "files"), set: metrics.NewSet()}
+	w.signals = c.clock == nil && !machine.Simulated()
 	w.files.Logger, w.files.Every = w.logger, lookEvery
 	w.set.NewGauge("sluice_gateway_unusable_files", func() float64 { return float64(len(w.files.Alarms())) })
 	if c.Users != "" {

@@ -4,8 +4,11 @@ import (
 	"context"
 	"crypto"
 	"net"
+	"net/http"
+	"time"
 
 	"sluice/bridge/fleet"
+	"sluice/cmd/internal/machine"
 	"sluice/edge/clock"
 )
 
@@ -35,10 +38,15 @@ func (c *Config) UseClock(k Clock) { c.clock = k }
 
 // readClock returns nil for the operating system's clocks.
 func (c *Config) readClock() func() clock.Reading {
-	if c.clock == nil {
-		return nil
+	switch {
+	case c.clock != nil:
+		return c.clock.ReadClock
+	case machine.Simulated(): // beside the real uptime, simulated time would look like steps of the clock
+		return func() clock.Reading {
+			return clock.Reading{Wall: time.Now().UnixMilli(), Running: time.Since(started).Milliseconds()}
+		}
 	}
-	return c.clock.ReadClock
+	return nil
 }
 
 // identity distinguishes the gateway from others of the same name, which a simulation does not have.
@@ -55,23 +63,28 @@ func (c *Config) identity() string {
 // listen returns nil for the operating system's network.
 func (c *Config) listen() func(addr string) (net.Listener, error) {
 	if c.Uplink.network == nil {
-		return nil
+		return machine.Listen
 	}
 	return c.Uplink.network.Listen
 }
 
 // listenNow fails if the host does not have the address yet.
 func (c *Config) listenNow(addr string) (net.Listener, error) {
-	if c.Uplink.network == nil {
-		return net.Listen("tcp", addr)
+	if listen := c.listen(); listen != nil {
+		return listen(addr)
 	}
-	return c.Uplink.network.Listen(addr)
+	return net.Listen("tcp", addr)
+}
+
+// directClient ignores a proxy from the environment, which does not lead to this machine.
+func directClient() *http.Client {
+	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: machine.Dial}}
 }
 
 // dial returns nil for the operating system's network without a proxy.
 func (u *Uplink) dial() func(ctx context.Context, network, addr string) (net.Conn, error) {
 	if u.network == nil {
-		return u.Proxy.Over(nil)
+		return u.Proxy.Over(machine.Dial)
 	}
 	return u.Proxy.Over(u.network.Dial)
 }

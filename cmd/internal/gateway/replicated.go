@@ -15,6 +15,7 @@ import (
 
 	"sluice/bridge/client"
 	"sluice/bridge/fleet"
+	"sluice/cmd/internal/machine"
 	"sluice/cmd/internal/proc"
 	"sluice/core/commitlog"
 	"sluice/core/systopic"
@@ -106,7 +107,7 @@ func runReplicated(ctx context.Context, fs vfs.FS, c Config, logger *slog.Logger
 	}
 	c = c.withReplicatedDefaults()
 	// The uplink's own dialer limits the receive window for narrow links, which would slow down a rebuild.
-	dial := new(net.Dialer).DialContext
+	dial := machine.Dialer(0, nil)
 	if c.Uplink.network != nil {
 		dial = c.Uplink.network.Dial
 	}

@@ -71,8 +71,7 @@ func requestAdmin(ctx context.Context, c Config, method, path string, body []byt
 		return fmt.Errorf("query the gateway at %s: %w", address, err)
 	}
 	req.Header.Set("Authorization", "Bearer "+string(token))
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // no proxy from the environment
-	resp, err := client.Do(req)
+	resp, err := directClient().Do(req)
 	if err != nil {
 		return fmt.Errorf("cannot reach a gateway at %s: %w (check that it is running)", address, errors.Unwrap(err))
 	}

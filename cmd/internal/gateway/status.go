@@ -32,8 +32,7 @@ func Ask(ctx context.Context, listen string) (fleet.Report, error) {
 	if err != nil {
 		return fleet.Report{}, fmt.Errorf("query the gateway at %s: %w", address, err)
 	}
-	client := http.Client{Transport: &http.Transport{}} // a proxy from the environment does not lead to this box
-	resp, err := client.Do(req)
+	resp, err := directClient().Do(req)
 	if err != nil {
 		var op *net.OpError
 		if errors.As(err, &op) {

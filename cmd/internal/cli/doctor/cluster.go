@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,18 +48,19 @@ func (o *options) cluster(c *cobra.Command, m *doctor.Machine) *doctor.Cluster {
 	own := len(o.nodes.Addrs) == 1 && slices.ContainsFunc(m.Listen, func(a doctor.Address) bool {
 		return doctor.Dialled(a.Addr) == o.nodes.Addrs[0]
 	})
+	overview := once(func(context.Context) (*replica.Overview, error) {
+		if len(o.nodes.Addrs) == 0 {
+			return nil, errNoHTTP
+		}
+		overview, err := clustercmd.Overview(c, &o.nodes)
+		if errors.As(err, new(cli.RejectedError)) {
+			err = doctor.Refused(err)
+		}
+		return overview, err
+	})
 	return &doctor.Cluster{
 		Asked: strings.Join(o.nodes.Addrs, ", "), Chosen: o.named && !own,
-		Overview: sync.OnceValues(func() (*replica.Overview, error) {
-			if len(o.nodes.Addrs) == 0 {
-				return nil, errNoHTTP
-			}
-			overview, err := clustercmd.Overview(c, &o.nodes)
-			if errors.As(err, new(cli.RejectedError)) {
-				err = doctor.Refused(err)
-			}
-			return overview, err
-		}),
+		Overview: func() (*replica.Overview, error) { return overview(c.Context()) },
 		Warnings: func() ([]string, error) {
 			var status struct{ Broker struct{ Warnings []string } }
 			err := o.nodes.Call(c, http.MethodGet, "/status?component=broker", nil, &status)
@@ -134,13 +134,13 @@ func (o *options) clusterChecks(c *cobra.Command, cluster *doctor.Cluster, m *do
 }
 
 // once makes one request serve all checks.
-func once(ask siteFunc) siteFunc {
-	var asked sync.Once
-	var status *checklist.Status
+func once[T any](ask func(context.Context) (T, error)) func(context.Context) (T, error) {
+	var asked doctor.Once
+	var response T
 	var err error
-	return func(ctx context.Context) (*checklist.Status, error) {
-		asked.Do(func() { status, err = ask(ctx) })
-		return status, err
+	return func(ctx context.Context) (T, error) {
+		asked.Do(func() { response, err = ask(ctx) })
+		return response, err
 	}
 }
 

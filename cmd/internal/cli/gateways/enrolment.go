@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"sluice/cmd/internal/cli"
 	"sluice/cmd/internal/conf"
 	"sluice/cmd/internal/gateway/identity"
+	"sluice/cmd/internal/machine"
 	"sluice/core/enrol"
 	"sluice/core/tlsfile"
 )
@@ -100,8 +100,7 @@ func findRoot(ctx context.Context, n *cli.Connection) (root *x509.Certificate, a
 	for _, address := range conf.TrimAddresses(n.Bootstrap) {
 		config := source.Client(n.ServerName)
 		config.NextProtos = []string{enrol.Protocol}
-		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: n.Timeout}, Config: config}
-		conn, err := dialer.DialContext(ctx, "tcp", address)
+		conn, err := machine.Dialer(n.Timeout, config)(ctx, "tcp", address)
 		if err == nil {
 			root, err = rootOf(conn.(*tls.Conn).ConnectionState())
 			_ = conn.Close() // only the handshake was needed

@@ -16,6 +16,7 @@ import (
 
 	"sluice/cmd/internal/cli"
 	"sluice/cmd/internal/conf"
+	"sluice/cmd/internal/machine"
 	"sluice/core/hint"
 )
 
@@ -40,7 +41,8 @@ func NewClient(c *cobra.Command, conn *cli.Connection) (*sr.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	web := &http.Client{Timeout: conn.Timeout, Transport: &http.Transport{TLSClientConfig: config}}
+	transport := &http.Transport{TLSClientConfig: config, DialContext: machine.Dial}
+	web := &http.Client{Timeout: conn.Timeout, Transport: transport}
 	if len(given) == 0 {
 		web.Transport = &sameCluster{next: web.Transport, clusterID: func() (string, error) { return clusterID(c, *conn) }}
 	}
