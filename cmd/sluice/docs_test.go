@@ -104,7 +104,7 @@ var (
 
 // anchors are the names by which links find the headings of a page.
 func anchors(page string) (names []string) {
-	for _, heading := range pageHeading.FindAllStringSubmatch(page, -1) {
+	for _, heading := range pageHeading.FindAllStringSubmatch(linesWith(page, "# "), -1) {
 		name := notInAnchor.ReplaceAllString(strings.ToLower(heading[1]), "")
 		names = append(names, strings.ReplaceAll(name, " ", "-"))
 	}
@@ -114,23 +114,28 @@ func anchors(page string) (names []string) {
 // What a page names exists: metrics, variables, targets of make, files and their functions, headings and flags.
 func TestDocumentsNameWhatExists(t *testing.T) {
 	code, pages := sources(t), documents(t)
+	prefixed := linesWith(code, "sluice_", "SLUICE_")
+	makefile, err := os.ReadFile(filepath.Join(repository, "Makefile"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	anchorsOf := map[string][]string{}
 	for name, text := range pages {
 		anchorsOf[name] = anchors(text)
 	}
 	for name, text := range pages {
-		for _, m := range metricName.FindAllString(text, -1) {
-			if !metricExists(code, m) {
+		for _, m := range metricName.FindAllString(linesWith(text, "sluice_"), -1) {
+			if !metricExists(code, prefixed, m) {
 				t.Errorf("%s: there is no metric %s", name, m)
 			}
 		}
-		for _, v := range variable.FindAllString(text, -1) {
-			if !strings.Contains(code, v) {
+		for _, v := range variable.FindAllString(linesWith(text, "SLUICE_"), -1) {
+			if !strings.Contains(prefixed, v) {
 				t.Errorf("%s: nothing reads %s", name, v)
 			}
 		}
-		for _, m := range makeTarget.FindAllStringSubmatch(text, -1) {
-			if !strings.Contains(code, "\n"+m[1]+":") {
+		for _, m := range makeTarget.FindAllStringSubmatch(linesWith(text, "make "), -1) {
+			if !strings.Contains(string(makefile), "\n"+m[1]+":") {
 				t.Errorf("%s: make has no target %s", name, m[1])
 			}
 		}
@@ -160,7 +165,7 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 				t.Errorf("%s: there is no %s", name, m[1])
 			}
 		}
-		for _, m := range commandLine.FindAllStringSubmatch(text, -1) {
+		for _, m := range commandLine.FindAllStringSubmatch(linesWith(text, "firmware-sim ", "loadtest "), -1) {
 			if err := flagsExist(code, strings.Fields(m[2])); err != nil {
 				t.Errorf("%s: %s %s: %v", name, m[1], m[2], err)
 			}
@@ -168,18 +173,30 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 	}
 }
 
+// linesWith returns the lines that contain one of the parts. Searching only those saves seconds.
+func linesWith(text string, parts ...string) string {
+	var found strings.Builder
+	for line := range strings.Lines(text) {
+		if slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(line, part) }) {
+			found.WriteString(line)
+		}
+	}
+	return found.String()
+}
+
 // metricExists finds a name in the code, where some are put together from a component's beginning and an end.
-func metricExists(code, name string) bool {
+// prefixed is the part of the code that has "sluice_".
+func metricExists(code, prefixed, name string) bool {
 	for _, ending := range []string{"", "_total", "_bucket", "_sum", "_count"} {
 		name, ok := strings.CutSuffix(name, ending)
 		if !ok {
 			continue
 		}
-		if strings.Contains(code, name) {
+		if strings.Contains(prefixed, name) {
 			return true
 		}
 		for i := len("sluice_"); i < len(name); i++ {
-			if name[i] == '_' && strings.Contains(code, name[:i+1]+"%s") && strings.Contains(code, `"`+name[i+1:]) {
+			if name[i] == '_' && strings.Contains(prefixed, name[:i+1]+"%s") && strings.Contains(code, `"`+name[i+1:]) {
 				return true
 			}
 		}
@@ -207,7 +224,7 @@ func flagsExist(code string, words []string) error {
 func TestMetricExists(t *testing.T) {
 	code := `s.NewCounter("sluice_a_b_total") ; x("sluice_shard_%s{shard", "serving")`
 	for name, want := range map[string]bool{"sluice_a_b_total": true, "sluice_shard_serving": true, "sluice_a_c_total": false, "sluice_shard_gone": false, "sluice_a_b_total_sum": true} {
-		if got := metricExists(code, name); got != want {
+		if got := metricExists(code, code, name); got != want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -65,11 +65,12 @@ func serveFleet(t *testing.T) string {
 // What has a type and a help text exists, and stands on the manual's page.
 func TestDescribedMetricsExist(t *testing.T) {
 	code, page := sources(t), documents(t)["docs/reference/metrics.md"]
+	prefixed := linesWith(code, "sluice_")
 	for name := range exposition.Families() {
 		if !strings.HasPrefix(name, "sluice_") {
 			continue
 		}
-		if !metricExists(code, name) {
+		if !metricExists(code, prefixed, name) {
 			t.Errorf("families.txt: there is no metric %s", name)
 		}
 		if !strings.Contains(page, "`"+name+"`") {

@@ -19,6 +19,7 @@ import (
 	"sluice/cmd/internal/reference"
 	"sluice/core/meta"
 	"sluice/core/payload/decode"
+	"sluice/core/serde"
 	"sluice/core/serde/jsonschema"
 )
 
@@ -94,12 +95,18 @@ func TestReferenceIsCurrent(t *testing.T) {
 	}
 }
 
+// parsedSchemas saves parsing a schema for each example.
+var parsedSchemas = map[string]serde.Schema{}
+
 // validate checks a YAML file against the published schema of its kind.
 func validate(t *testing.T, kind, text string) error {
 	t.Helper()
-	schema, err := jsonschema.Parse(readReference(t, "schemas/"+kind+".json"), nil)
-	if err != nil {
-		t.Fatalf("%s: %v", kind, err)
+	if parsedSchemas[kind] == nil {
+		schema, err := jsonschema.Parse(readReference(t, "schemas/"+kind+".json"), nil)
+		if err != nil {
+			t.Fatalf("%s: %v", kind, err)
+		}
+		parsedSchemas[kind] = schema
 	}
 	var value any
 	if err := yaml.Unmarshal([]byte(text), &value); err != nil {
@@ -109,7 +116,7 @@ func validate(t *testing.T, kind, text string) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = schema.Encode("", document)
+	_, err = parsedSchemas[kind].Encode("", document)
 	return err
 }
 
