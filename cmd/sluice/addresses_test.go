@@ -71,7 +71,9 @@ func TestInsideAndOutside(t *testing.T) {
 }
 
 // TestAddressThatNobodyReaches is the commonest mistake with containers: the node answers, and sends its clients to where they find nothing.
-func TestAddressThatNobodyReaches(t *testing.T) {
+func TestAddressThatNobodyReaches(t *testing.T) { simulated(t, testAddressThatNobodyReaches) }
+
+func testAddressThatNobodyReaches(t *testing.T) {
 	data := t.TempDir()
 	node := startCore(t, data)
 	ok(t, "a\n", "produce", "t") // creating the topic may take longer than the timeouts below

@@ -25,7 +25,8 @@ func TestFilteredSearchOrdersAllPartitions(t *testing.T) {
 	node := startCore(t, t.TempDir())
 	c := newAPIClient(t, "http://"+node.address("http"))
 	ok(t, "", "topic", "create", "t", "-p", "2")
-	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("SLUICE_BOOTSTRAP")), kgo.DefaultProduceTopic("t"),
+	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("SLUICE_BOOTSTRAP")), testDialer(),
+		kgo.DefaultProduceTopic("t"),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	if err != nil {
 		t.Fatal(err)
@@ -50,11 +51,15 @@ func TestFilteredSearchOrdersAllPartitions(t *testing.T) {
 }
 
 // TestMessages writes messages of all kinds and finds them by offset, time, key and text.
-func TestMessages(t *testing.T) {
+func TestMessages(t *testing.T) { simulated(t, testMessages) }
+
+func testMessages(t *testing.T) {
 	node := startCore(t, t.TempDir())
 	c := newAPIClient(t, "http://"+node.address("http"))
 	ok(t, "", "topic", "create", "t", "-p", "3", "-c", "max.message.bytes=12000000")
-	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("SLUICE_BOOTSTRAP")), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(12_000_000), kgo.ProducerLinger(0))
+	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("SLUICE_BOOTSTRAP")), testDialer(),
+		kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchMaxBytes(12_000_000), kgo.ProducerLinger(0))
 	if err != nil {
 		t.Fatal(err)
 	}

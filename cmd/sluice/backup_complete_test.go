@@ -46,7 +46,7 @@ func numberLines(n int) string {
 
 func transactionalClient(t *testing.T, core *process, id string) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(core.address("kafka")), kgo.TransactionalID(id))
+	client, err := kgo.NewClient(kgo.SeedBrokers(core.address("kafka")), testDialer(), kgo.TransactionalID(id))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,8 @@ func transactionalClient(t *testing.T, core *process, id string) *kgo.Client {
 
 // copier copies the topic "in" to two topics of its name, one record per transaction, until ctx ends.
 func copier(ctx context.Context, t *testing.T, address, name string, copied *atomic.Int64, options ...kgo.Opt) {
-	s, err := kgo.NewGroupTransactSession(append(options, kgo.SeedBrokers(address), kgo.TransactionalID(name),
+	s, err := kgo.NewGroupTransactSession(append(options, kgo.SeedBrokers(address), testDialer(),
+		kgo.TransactionalID(name),
 		kgo.ConsumerGroup(name), kgo.ConsumeTopics("in"), kgo.ProducerLinger(0))...)
 	if err != nil {
 		t.Error(err)
@@ -78,8 +79,10 @@ func copier(ctx context.Context, t *testing.T, address, name string, copied *ato
 
 // Producers of both transaction protocols commit without a break. Every backup restores to a state in which the
 // outputs of each are exactly the input before its group's offset.
-func TestBackupIsAConsistentCut(t *testing.T) {
-	const input = 100_000
+func TestBackupIsAConsistentCut(t *testing.T) { simulated(t, testBackupIsAConsistentCut) }
+
+func testBackupIsAConsistentCut(t *testing.T) {
+	const input = 20_000
 	place, from := t.TempDir(), " -b "+startCore(t, t.TempDir()).address("kafka")
 	succeeds(t, "topic create in old.a old.b new.a new.b -p 1")
 	ok(t, numberLines(input), "produce", "in")
@@ -91,15 +94,25 @@ func TestBackupIsAConsistentCut(t *testing.T) {
 	address := os.Getenv("SLUICE_BOOTSTRAP")
 	copiers.Go(func() { copier(ctx, t, address, "old", copied["old"], kgo.MaxVersions(kversion.V3_7_0())) })
 	copiers.Go(func() { copier(ctx, t, address, "new", copied["new"]) })
-	for round := range int64(3) {
-		for min(copied["old"].Load(), copied["new"].Load()) < 5*(round+1) {
+	var backups []string
+	for range 3 {
+		copied["old"].Store(0)
+		copied["new"].Store(0)
+		for min(copied["old"].Load(), copied["new"].Load()) < 5 {
 			if !wait.Sleep(ctx, time.Millisecond) {
 				t.Fatal("the copiers make no progress")
 			}
 		}
 		succeeds(t, "backup --keep 1 "+place+from)
+		backup := filepath.Join(t.TempDir(), "backup")
+		copyDir(t, place, backup)
+		backups = append(backups, backup)
+	}
+	stop() // during the restores, the copiers would only cost CPU time
+	copiers.Wait()
+	for _, backup := range backups {
 		restored := startCore(t, t.TempDir())
-		succeeds(t, "restore "+place)
+		succeeds(t, "restore "+backup)
 		for name := range copied {
 			a, b := succeeds(t, "consume --from earliest -e "+name+".a"), succeeds(t, "consume --from earliest -e "+name+".b")
 			next, err := strconv.Atoi(strings.TrimSpace(succeeds(t, "consume in -n 1 -g "+name)))
@@ -114,6 +127,10 @@ func TestBackupIsAConsistentCut(t *testing.T) {
 
 // A transaction that commits behind an open one is in the backup entirely, and the open one is not.
 func TestBackupWaitsForOpenTransactions(t *testing.T) {
+	simulated(t, testBackupWaitsForOpenTransactions)
+}
+
+func testBackupWaitsForOpenTransactions(t *testing.T) {
 	place, core := t.TempDir(), startCore(t, t.TempDir())
 	succeeds(t, "topic create out ledger -p 1")
 	open, other := transactionalClient(t, core, "open"), transactionalClient(t, core, "other")
@@ -170,7 +187,9 @@ func startWithLogin(t *testing.T, password string) (core *process, admin string)
 }
 
 // What ACLs hide makes a backup fail, and failed backups never displace a good one.
-func TestBackupNamesWhatIsHidden(t *testing.T) {
+func TestBackupNamesWhatIsHidden(t *testing.T) { simulated(t, testBackupNamesWhatIsHidden) }
+
+func testBackupNamesWhatIsHidden(t *testing.T) {
 	place, password := t.TempDir(), write(t, "secret")
 	core, admin := startWithLogin(t, "old-password")
 	for _, command := range []string{
@@ -262,7 +281,9 @@ func TestBackupTouchesOnlyItsOwnFiles(t *testing.T) {
 }
 
 // A core that is put back from a disk snapshot repeats its offsets and its leader epochs.
-func TestBackupOfACoreThatWentBack(t *testing.T) {
+func TestBackupOfACoreThatWentBack(t *testing.T) { simulated(t, testBackupOfACoreThatWentBack) }
+
+func testBackupOfACoreThatWentBack(t *testing.T) {
 	place, data, snapshot := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "snapshot")
 	core := startCore(t, data)
 	succeeds(t, "topic create t -p 1")

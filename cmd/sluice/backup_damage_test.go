@@ -54,6 +54,10 @@ func TestBackupVerifiesEarlierFiles(t *testing.T) {
 }
 
 func TestBackupAndAnUnfinishedRestore(t *testing.T) {
+	simulated(t, testBackupAndAnUnfinishedRestore)
+}
+
+func testBackupAndAnUnfinishedRestore(t *testing.T) {
 	place, other, nightly, core := t.TempDir(), t.TempDir(), t.TempDir(), startCore(t, t.TempDir())
 	succeeds(t, "topic create mqtt.web orders -p 1")
 	for range 2 {

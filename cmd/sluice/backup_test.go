@@ -21,7 +21,8 @@ import (
 // writeStates writes many values of five keys into a topic that is compacted until most of them are gone.
 func writeStates(t *testing.T, core *process) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(core.address("kafka")), kgo.DefaultProduceTopic("states"), kgo.ProducerLinger(0))
+	client, err := kgo.NewClient(kgo.SeedBrokers(core.address("kafka")), testDialer(),
+		kgo.DefaultProduceTopic("states"), kgo.ProducerLinger(0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +41,9 @@ func writeStates(t *testing.T, core *process) {
 }
 
 // A cluster that is lost comes back from its backup, also where compaction has left gaps, and a group goes on with the record that it would have read next.
-func TestBackupOfACluster(t *testing.T) {
+func TestBackupOfACluster(t *testing.T) { simulated(t, testBackupOfACluster) }
+
+func testBackupOfACluster(t *testing.T) {
 	place, old := t.TempDir(), startCore(t, t.TempDir())
 	writeStates(t, old)
 	ok(t, "", "group", "reset-offsets", "g", "-t", "states:0", "--to", "40")
@@ -211,7 +214,9 @@ func TestBackupsOfABusyGateway(t *testing.T) {
 }
 
 // Users of a lost cluster log in to the new one as before.
-func TestBackupOfUsers(t *testing.T) {
+func TestBackupOfUsers(t *testing.T) { simulated(t, testBackupOfUsers) }
+
+func testBackupOfUsers(t *testing.T) {
 	place, old := t.TempDir(), startCore(t, t.TempDir())
 	ok(t, "hidden\n", "user", "add", "alice", "--password-file", "-")
 	ok(t, "", "backup", place)

@@ -44,7 +44,7 @@ func newGatewayStub(t *testing.T) *gatewayStub {
 const depotTopic = systopic.CommandsPrefix + "depot"
 
 func (g *gatewayStub) client(options ...kgo.Opt) *kgo.Client {
-	kafka, err := kgo.NewClient(append(options, kgo.SeedBrokers(g.core.address("kafka")))...)
+	kafka, err := kgo.NewClient(append(options, kgo.SeedBrokers(g.core.address("kafka")), testDialer())...)
 	if err != nil {
 		g.Fatal(err)
 	}
@@ -91,7 +91,9 @@ func (g *gatewayStub) lists(want, flags string) {
 	}
 }
 
-func TestCommandsOfSenders(t *testing.T) {
+func TestCommandsOfSenders(t *testing.T) { simulated(t, testCommandsOfSenders) }
+
+func testCommandsOfSenders(t *testing.T) {
 	g := newGatewayStub(t)
 	for _, step := range []func(){g.presence, g.wrongCommands, g.states, g.waiting, g.api, g.audited, g.recreated} {
 		step()

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -13,11 +12,13 @@ import (
 )
 
 // A record that a connector rejected goes back to that connector, and never into its topic again.
-func TestDeadLettersOfConnectors(t *testing.T) {
+func TestDeadLettersOfConnectors(t *testing.T) { simulated(t, testDeadLettersOfConnectors) }
+
+func testDeadLettersOfConnectors(t *testing.T) {
 	core := startCore(t, t.TempDir())
 	var fixed atomic.Bool
 	received := make(chan string, 10)
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	service := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if !fixed.Load() && strings.Contains(string(body), "odd") {
 			w.WriteHeader(http.StatusUnprocessableEntity)
@@ -25,7 +26,6 @@ func TestDeadLettersOfConnectors(t *testing.T) {
 		}
 		received <- string(body)
 	}))
-	defer service.Close()
 	await := func(value string) {
 		t.Helper()
 		for body := ""; !strings.Contains(body, value); {

@@ -21,6 +21,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"sluice/cmd/internal/machine"
 )
 
 // asSluice has this test's program be sluice, for commands that a shell runs.
@@ -115,7 +117,9 @@ func TestDevicesAsInTheManual(t *testing.T) {
 }
 
 // Devices in the topic of a fleet are known to its gateways, also while the core is away.
-func TestFleetSharesItsDevices(t *testing.T) {
+func TestFleetSharesItsDevices(t *testing.T) { simulated(t, testFleetSharesItsDevices) }
+
+func testFleetSharesItsDevices(t *testing.T) {
 	core := startCore(t, t.TempDir())
 	cluster := core.address("kafka")
 	file := write(t, "allowAnonymous: false\ndevices: {topic: sluice.devices, interval: 1s}\nreport: {interval: 0}\n")
@@ -195,7 +199,7 @@ func (g httpsGateway) post(path, body string, certificate *tls.Certificate, head
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
-	transport := &http.Transport{TLSClientConfig: secure}
+	transport := &http.Transport{TLSClientConfig: secure, DialContext: machine.Dial}
 	defer transport.CloseIdleConnections()
 	answer, err := (&http.Client{Transport: transport, Timeout: testTimeout}).Do(r)
 	if err != nil {
@@ -225,6 +229,10 @@ func (g httpsGateway) await(certificate *tls.Certificate, want int) {
 
 // A device enrols at one gateway and is known to the other one, also without a link. So is its revocation, and its removal.
 func TestEnrolledDevicesAreKnownToTheFleet(t *testing.T) {
+	simulated(t, testEnrolledDevicesAreKnownToTheFleet)
+}
+
+func testEnrolledDevicesAreKnownToTheFleet(t *testing.T) {
 	core, dir := startCore(t, t.TempDir()), t.TempDir()
 	certify(t, dir)
 	config := write(t, fmt.Sprintf("allowAnonymous: false\ndevices: {topic: sluice.devices, interval: 1s}\nreport: {interval: 0}\nmqtt: {tls: {cert: %q, key: %q}}\nhttp: {tlsListen: \"127.0.0.1:0\"}\n",

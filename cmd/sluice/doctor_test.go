@@ -15,7 +15,7 @@ import (
 // findings runs the doctor and returns what it found, by check.
 func findings(t *testing.T, wantCode int, args ...string) map[string][]doctor.Finding {
 	t.Helper()
-	r := sluice(t, "", append([]string{"doctor", "-o", "json"}, args...)...)
+	r := sluice(t, "", append([]string{"doctor", "-o", "json", "--timeout", testTimeout.String()}, args...)...)
 	var all []doctor.Finding
 	if err := json.Unmarshal([]byte(r.out), &all); err != nil || r.code != wantCode {
 		t.Fatalf("sluice doctor %s: exit code %d, printed %q, %q: %v", strings.Join(args, " "), r.code, r.out, r.err, err)
@@ -64,7 +64,9 @@ func TestDoctorOfANode(t *testing.T) {
 	}
 }
 
-func TestDoctorBeforeTheFirstStart(t *testing.T) {
+func TestDoctorBeforeTheFirstStart(t *testing.T) { simulated(t, testDoctorBeforeTheFirstStart) }
+
+func testDoctorBeforeTheFirstStart(t *testing.T) {
 	t.Setenv("SLUICE_HTTP", "")
 	found := findings(t, 0, "--data", filepath.Join(t.TempDir(), "none"), "--kafka", "127.0.0.1:0", "--node", "127.0.0.1:0", "--http", "127.0.0.1:1", "--timeout", "2s")
 	expect(t, found, "nodes", doctor.Warning, "no node was started here yet, and none responds at 127.0.0.1:1")
@@ -97,7 +99,9 @@ func TestDoctorOfAGateway(t *testing.T) {
 }
 
 // Where clients have to speak TLS and show a certificate, the node's own configuration is enough to ask as one.
-func TestDoctorWithTLS(t *testing.T) {
+func TestDoctorWithTLS(t *testing.T) { simulated(t, testDoctorWithTLS) }
+
+func testDoctorWithTLS(t *testing.T) {
 	dir, data := certificates(t), t.TempDir()
 	file := filepath.Join(t.TempDir(), "core.yaml")
 	text := fmt.Sprintf("tls:\n  kafka: {cert: %[1]s/node.pem, key: %[1]s/node.key, ca: %[1]s/ca.pem}\n", dir)
@@ -116,7 +120,9 @@ func TestDoctorWithTLS(t *testing.T) {
 }
 
 // A node that refuses the doctor is an error that names the reason, not a node that was never started.
-func TestDoctorIsRefused(t *testing.T) {
+func TestDoctorIsRefused(t *testing.T) { simulated(t, testDoctorIsRefused) }
+
+func testDoctorIsRefused(t *testing.T) {
 	p, secret := startCore(t, t.TempDir()), write(t, "secret")
 	ok(t, "", "user", "add", "eve", "--password-file", secret)
 	ok(t, "", "acl", "add", "admin", "--allow", "all", "--cluster", "--close")
@@ -136,6 +142,10 @@ func TestDoctorIsRefused(t *testing.T) {
 }
 
 func TestDoctorChecksTheCertificateOfAProfile(t *testing.T) {
+	simulated(t, testDoctorChecksTheCertificateOfAProfile)
+}
+
+func testDoctorChecksTheCertificateOfAProfile(t *testing.T) {
 	dir, p := startMutualTLS(t)
 	t.Setenv("SLUICE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	ok(t, "", "profile", "add", "p", "-b", p.address("kafka"), "--http", p.address("http"),

@@ -20,25 +20,21 @@ import (
 
 	"sluice/bridge/fleet"
 	"sluice/cmd/internal/authority"
+	"sluice/cmd/internal/machine"
 )
 
 // awaitGatewayStatus waits until `edge status` has the exit code and prints the text.
 func awaitGatewayStatus(t *testing.T, gateway *process, code int, text string) {
 	t.Helper()
-	for late := time.Now().Add(testTimeout); ; time.Sleep(50 * time.Millisecond) {
-		r := sluice(t, "", "edge", "status", "--http", gateway.address("http"))
-		if r.code == code && strings.Contains(r.out, text) {
-			return
-		}
-		if time.Now().After(late) {
-			t.Fatalf("exit code %d, %s%s; want %d and %q", r.code, r.out, r.err, code, text)
-		}
-	}
+	wanted := func(r result) bool { return r.code == code && strings.Contains(r.out, text) }
+	awaitResult(t, wanted, "edge", "status", "--http", gateway.address("http"))
 }
 
 const rejectedAlarm = "the cluster rejects this gateway's certificate or user"
 
-func TestGatewayFromInit(t *testing.T) {
+func TestGatewayFromInit(t *testing.T) { simulated(t, testGatewayFromInit) }
+
+func testGatewayFromInit(t *testing.T) {
 	s := newSite(t)
 	ok(t, "", "init", s.dir, "--local", "--nodes", "127.0.0.1", "--gateways", "depot=127.0.0.1")
 	s.remapFiles()
@@ -48,22 +44,23 @@ func TestGatewayFromInit(t *testing.T) {
 	config := s.path("gateway-depot/edge.yaml")
 	gateway := start(t, "edge", "-c", config)
 
-	t.Run("RSA-only devices", func(t *testing.T) {
-		roots := x509.NewCertPool()
-		roots.AppendCertsFromPEM([]byte(s.read("gateway-depot/clients.pem")))
-		for _, suite := range []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_128_CBC_SHA} {
-			c, err := tls.Dial("tcp", gateway.address("mqtts"), &tls.Config{
-				RootCAs: roots, ServerName: "127.0.0.1", MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite},
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			leaf := c.ConnectionState().PeerCertificates[0]
-			if _ = c.Close(); leaf.SignatureAlgorithm != x509.SHA256WithRSA || !slices.Contains(leaf.DNSNames, "127.0.0.1") {
-				t.Errorf("signed with %v for %q", leaf.SignatureAlgorithm, leaf.DNSNames)
-			}
+	// Devices that have only RSA can connect.
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(s.read("gateway-depot/clients.pem")))
+	for _, suite := range []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_128_CBC_SHA} {
+		dial := machine.Dialer(testTimeout, &tls.Config{
+			RootCAs: roots, ServerName: "127.0.0.1", MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite},
+		})
+		c, err := dial(t.Context(), "tcp", gateway.address("mqtts"))
+		if err != nil {
+			t.Fatal(err)
 		}
-	})
+		leaf := c.(*tls.Conn).ConnectionState().PeerCertificates[0]
+		_ = c.Close()
+		if leaf.SignatureAlgorithm != x509.SHA256WithRSA || !slices.Contains(leaf.DNSNames, "127.0.0.1") {
+			t.Errorf("signed with %v for %q", leaf.SignatureAlgorithm, leaf.DNSNames)
+		}
+	}
 
 	awaitGatewayStatus(t, gateway, 0, "same as the core")
 	ok(t, "", "init", s.dir, "--revoke", s.path("gateway-depot/gateway.pem"))
@@ -138,7 +135,9 @@ func TestGatewayBacklogAndSessions(t *testing.T) {
 	}
 }
 
-func TestFleetClaimToken(t *testing.T) {
+func TestFleetClaimToken(t *testing.T) { simulated(t, testFleetClaimToken) }
+
+func testFleetClaimToken(t *testing.T) {
 	cluster, dir := startCore(t, t.TempDir()).address("kafka"), t.TempDir()
 	certify(t, dir)
 	config := write(t, fmt.Sprintf("allowAnonymous: false\ndevices: {topic: sluice.devices, interval: 1s}\n"+

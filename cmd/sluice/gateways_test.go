@@ -70,7 +70,9 @@ func write(t *testing.T, text string) string {
 	return name
 }
 
-func TestConfigureGateways(t *testing.T) {
+func TestConfigureGateways(t *testing.T) { simulated(t, testConfigureGateways) }
+
+func testConfigureGateways(t *testing.T) {
 	core := startCore(t, t.TempDir())
 	key, other := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "other")
 	trust := ok(t, "", "gateways", "key", key)

@@ -59,7 +59,9 @@ func TestGuardedPort(t *testing.T) {
 }
 
 // TestSecurePort: a cluster that knows certificates alone has a login at its HTTP port, too.
-func TestSecurePort(t *testing.T) {
+func TestSecurePort(t *testing.T) { simulated(t, testSecurePort) }
+
+func testSecurePort(t *testing.T) {
 	dir := certificates(t)
 	file := write(t, fmt.Sprintf("tls:\n  http: {cert: %[1]s/node.pem, key: %[1]s/node.key, ca: %[1]s/ca.pem}\n"+
 		"login: {principalRules: \"RULE:^CN=([^,]+).*$/$1/, DEFAULT\"}\nacl: {superUsers: [\"User:node\"]}\n", dir))
@@ -129,7 +131,7 @@ func TestHTTPPortFollowsTheListeners(t *testing.T) {
 		"passwords":            {keys + "login: {protocol: SASL_PLAINTEXT, mechanisms: [PLAIN]}", 401, 401},
 		"one listener is open": {tokens + "listeners: [{name: LOCAL, listen: '127.0.0.1:0'}]", 200, 200},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			at := startCore(t, t.TempDir(), "-c", write(t, c.config)).address("http")
 			expect := func(path, token string, want int) string {
 				t.Helper()
@@ -242,7 +244,9 @@ func TestForeignHost(t *testing.T) {
 
 // While every user is an administrator, the log, the console and doctor warn. Their fix works, and it also protects the
 // audit log from the JSON API.
-func TestEveryoneAdministersWarning(t *testing.T) {
+func TestEveryoneAdministersWarning(t *testing.T) { simulated(t, testEveryoneAdministersWarning) }
+
+func testEveryoneAdministersWarning(t *testing.T) {
 	data, secret := t.TempDir(), write(t, "secret")
 	core := startCore(t, data, "-c", write(t, "login: {protocol: SASL_PLAINTEXT}\n"+
 		"firstUser: {name: admin, password: secret}\nacl: {superUsers: 'User:admin'}"))

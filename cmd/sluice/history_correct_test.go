@@ -9,6 +9,10 @@ import (
 )
 
 func TestSwappedMeterIsCorrectedOnAllBridges(t *testing.T) {
+	simulated(t, testSwappedMeterIsCorrectedOnAllBridges)
+}
+
+func testSwappedMeterIsCorrectedOnAllBridges(t *testing.T) {
 	m := startMeters(t)
 	first := *m
 	m.dir = t.TempDir()

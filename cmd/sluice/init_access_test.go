@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"sluice/cmd/internal/machine"
 	"sluice/core/tlsfile"
 	"sluice/core/wait"
 )
@@ -45,7 +46,7 @@ func (s *site) certificate(name string) *tlsfile.Source {
 func (s *site) kafkaClient(port, certificate string, options ...kgo.Opt) *kgo.Client {
 	s.Helper()
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(s.remap("127.0.0.1:"+port)),
-		kgo.DialTLSConfig(s.certificate(certificate).Client("127.0.0.1")))...)
+		kgo.Dialer(machine.Dialer(testTimeout, s.certificate(certificate).Client("127.0.0.1"))))...)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -82,6 +83,10 @@ func (s *site) awaitRejection(client *kgo.Client) {
 }
 
 func TestTokensEndWithTheirCertificate(t *testing.T) {
+	simulated(t, testTokensEndWithTheirCertificate)
+}
+
+func testTokensEndWithTheirCertificate(t *testing.T) {
 	s := startSite(t, strings.NewReplacer(`["User:admin"]`, `["User:admin", "User:backup/backup"]`).Replace)
 	_, err := kadm.NewClient(s.kafkaClient("9092", "gateway-depot/gateway")).
 		CreateDelegationToken(t.Context(), kadm.CreateDelegationToken{})
@@ -118,7 +123,9 @@ func TestTokensEndWithTheirCertificate(t *testing.T) {
 }
 
 // A gateway with the certificate of depot and the name mill loses nothing: its readings become dead letters.
-func TestGatewayWithAnotherName(t *testing.T) {
+func TestGatewayWithAnotherName(t *testing.T) { simulated(t, testGatewayWithAnotherName) }
+
+func testGatewayWithAnotherName(t *testing.T) {
 	s := startSite(t, func(text string) string { return text })
 	s.edit("gateway-depot/edge.yaml", strings.NewReplacer(`name: "depot"`, `name: "mill"`).Replace)
 	start(t, "edge", "-c", s.path("gateway-depot/edge.yaml"))
@@ -149,6 +156,10 @@ func TestGatewayWithAnotherName(t *testing.T) {
 }
 
 func TestDoctorAdvisesToVerifyGatewayNames(t *testing.T) {
+	simulated(t, testDoctorAdvisesToVerifyGatewayNames)
+}
+
+func testDoctorAdvisesToVerifyGatewayNames(t *testing.T) {
 	s := startSite(t, strings.NewReplacer("  verifyGatewayNames: true\n", "").Replace)
 	r := sluice(t, "", "doctor", "-c", s.path("node-1/core.yaml"))
 	if !has("in another's name", "acl.verifyGatewayNames")(strings.Join(strings.Fields(r.out), " ")) {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"sluice/cmd/internal/doctor"
+	"sluice/cmd/internal/machine"
 	"sluice/core/audit"
 	"sluice/core/tlsfile"
 	"sluice/core/wait"
@@ -98,7 +98,8 @@ func httpsRequest(
 	t *testing.T, source *tlsfile.Source, method, url, body string, edit func(*http.Request),
 ) (int, string) {
 	t.Helper()
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: source.Client("127.0.0.1")}}
+	transport := &http.Transport{TLSClientConfig: source.Client("127.0.0.1"), DialContext: machine.Dial}
+	client := &http.Client{Transport: transport}
 	defer client.CloseIdleConnections()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	if err != nil {
@@ -157,7 +158,7 @@ func TestInitCluster(t *testing.T) {
 // startComponents starts the gateways, the bridge and a connector. It returns the bodies that a webhook receives.
 func (s *site) startComponents() <-chan string {
 	notified := make(chan string, 100)
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	service := serveHTTP(s.T, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/rejecting" {
 			w.WriteHeader(http.StatusBadRequest)
 			return
@@ -165,7 +166,6 @@ func (s *site) startComponents() <-chan string {
 		body, _ := io.ReadAll(r.Body)
 		notified <- string(body)
 	}))
-	s.Cleanup(service.Close)
 	s.append("bridge/bridge.yaml", "alerts: {rules: {name: hot, topic: mqtt, above: 30}, "+
 		"notify: {name: desk, webhook: {url: "+service.URL+"}}}\n")
 	s.edit("connect/connect.yaml", func(text string) string { return strings.Replace(text, "#  - {", "  - {", 1) })

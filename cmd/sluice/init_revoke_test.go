@@ -14,7 +14,9 @@ import (
 )
 
 // TestInitRevokes: a stolen certificate is refused by a running node once it has the new lists, and its owner has another one.
-func TestInitRevokes(t *testing.T) {
+func TestInitRevokes(t *testing.T) { simulated(t, testInitRevokes) }
+
+func testInitRevokes(t *testing.T) {
 	home := filepath.Join(t.TempDir(), "city")
 	node := filepath.Join(home, "node-1")
 	ok(t, "", "init", home, "--nodes", "127.0.0.1", "--gateways", "depot", "--etc", node)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"sluice/cmd/internal/doctor"
+	"sluice/cmd/internal/machine"
+	"sluice/internal/testkit"
 )
 
 // joinSite returns a site whose nodes have not started.
@@ -56,19 +58,20 @@ var onlyOverdue = regexp.MustCompile(`^sluice: the gateway needs attention: the 
 	`and has not been renewed: check the gateway's link\s*$`)
 
 // forwardThroughRenewals sends readings until the gateway has had four certificates, and finds each once, in order.
-func (s *site) forwardThroughRenewals(name string) {
+func (s *site) forwardThroughRenewals(name string, every time.Duration) {
 	gateway, port := s.startJoined(name)
 	var want strings.Builder
 	certificates := map[string]bool{}
-	pace := time.Tick(20 * time.Millisecond) // otherwise the handshakes take a CPU from the other tests
+	pace := time.Tick(every)
 	for i := 0; len(certificates) < 4; i++ {
 		<-pace
 		s.ingest(port, name, "load", strconv.Itoa(i))
 		fmt.Fprintln(&want, i)
 		certificates[s.read("gateway-"+name+"/data/identity/gateway.pem")] = true
-		if i%20 == 0 { // exit code 3 is an alarm, as for a rejected connection or a failed renewal
+		if i%int(time.Second/every) == 0 { // exit code 3 is an alarm, as for a rejected connection or a failed renewal
 			r := sluice(s.T, "", "edge", "status", "--http", gateway.address("http"))
-			if r.code != 0 && !onlyOverdue.MatchString(r.err) {
+			delayed := !machine.Simulated() && onlyOverdue.MatchString(r.err)
+			if r.code != 0 && !delayed {
 				s.Fatalf("edge status: %+v", r)
 			}
 		}
@@ -78,8 +81,10 @@ func (s *site) forwardThroughRenewals(name string) {
 	s.Logf("%d readings", strings.Count(want.String(), "\n"))
 }
 
-func TestJoinAndRenewUnderLoad(t *testing.T) {
-	s := joinSite(t, 3, "30s")
+func TestJoinAndRenewUnderLoad(t *testing.T) { simulated(t, testJoinAndRenewUnderLoad) }
+
+func testJoinAndRenewUnderLoad(t *testing.T) {
+	s := joinSite(t, 3, "10s")
 	var starting []func()
 	for _, node := range []string{"node-1", "node-2", "node-3"} {
 		starting = append(starting, background(t, []string{"core", "-c", s.path(node + "/core.yaml")}))
@@ -104,7 +109,7 @@ func TestJoinAndRenewUnderLoad(t *testing.T) {
 	s.await("used up|2 of 2", "gateways tokens")
 
 	ok(t, "", s.joinArgs("depot", "127.0.0.1:9192", s.admin("gateways token depot"))...)
-	s.forwardThroughRenewals("depot")
+	s.forwardThroughRenewals("depot", 50*time.Millisecond)
 	s.await(`"action":"Enrol"|joined with the token|renewed; serial number`, "consume sluice.audit --from earliest -e")
 }
 
@@ -126,7 +131,7 @@ func TestJoinAndRenewThroughTinyproxy(t *testing.T) {
 	join := s.joinArgs("depot", "127.0.0.1:9092", s.admin("gateways token depot"),
 		"--proxy", "http://127.0.0.1:"+port, "--proxy-user", "gateway", "--proxy-password-file")
 	ok(t, "", append(join, write(t, "sesame"))...)
-	s.forwardThroughRenewals("depot")
+	s.forwardThroughRenewals("depot", 500*time.Millisecond) // on a busy machine, more handshakes delay the renewals
 	r := sluice(t, "", append(join, write(t, "wrong"), "--timeout", "0s")...)
 	if r.code != 1 || !strings.Contains(r.err, "check the proxy's user and password") {
 		t.Errorf("with a wrong password: %+v", r)
@@ -138,6 +143,10 @@ func TestJoinAndRenewThroughTinyproxy(t *testing.T) {
 }
 
 func TestJoinedGatewayExpiresAndIsRevoked(t *testing.T) {
+	simulated(t, testJoinedGatewayExpiresAndIsRevoked)
+}
+
+func testJoinedGatewayExpiresAndIsRevoked(t *testing.T) {
 	s := joinSite(t, 1, "5s")
 	core := start(t, "core", "-c", s.path("node-1/core.yaml"))
 	ok(t, "", s.joinArgs("depot", "127.0.0.1:9092", s.admin("gateways token depot"))...)
@@ -180,7 +189,9 @@ func TestJoinedGatewayExpiresAndIsRevoked(t *testing.T) {
 	// A node was stolen, so the gateway CA is replaced.
 	before := s.read("gateway-depot/data/identity/gateway.pem")
 	ok(t, "", "init", s.dir, "--revoke", "node-1")
-	eventually(t, func(string) bool { return s.read("gateway-depot/data/identity/gateway.pem") != before }, "version")
+	testkit.Until(t, "a new certificate", func() bool {
+		return s.read("gateway-depot/data/identity/gateway.pem") != before
+	})
 	send("after the replacement")
 	s.await("after the replacement", "consume mqtt --from earliest -e")
 
@@ -193,7 +204,9 @@ func TestJoinedGatewayExpiresAndIsRevoked(t *testing.T) {
 	}
 }
 
-func TestJoinAnExistingCluster(t *testing.T) {
+func TestJoinAnExistingCluster(t *testing.T) { simulated(t, testJoinAnExistingCluster) }
+
+func testJoinAnExistingCluster(t *testing.T) {
 	s := joinSite(t, 1, "1h")
 	s.edit("node-1/core.yaml", func(text string) string {
 		return regexp.MustCompile(`(?m)^enrolment:.*\n`).ReplaceAllString(text, "")

@@ -41,6 +41,10 @@ func (p *pilot) receiveTestAlert() {
 }
 
 func TestDoctorFindsTheBridgeAndTheBackup(t *testing.T) {
+	simulated(t, testDoctorFindsTheBridgeAndTheBackup)
+}
+
+func testDoctorFindsTheBridgeAndTheBackup(t *testing.T) {
 	core := startCore(t, t.TempDir())
 	bridge := start(t, "bridge", "--core", core.address("kafka"), "--page", "127.0.0.1:0", "--data", t.TempDir())
 	flags := []string{"--data", t.TempDir(), "--kafka", core.address("kafka"), "--node", core.address("node"),

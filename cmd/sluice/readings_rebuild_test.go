@@ -31,10 +31,12 @@ func awaitBody(t *testing.T, url string, parts ...string) string {
 }
 
 // A running bridge rebuilds what its topics hold after an aborted transaction, deleted records and a recreated topic.
-func TestReadingsRebuild(t *testing.T) {
+func TestReadingsRebuild(t *testing.T) { simulated(t, testReadingsRebuild) }
+
+func testReadingsRebuild(t *testing.T) {
 	core, dir := startCore(t, t.TempDir()), t.TempDir()
 	mappings := filepath.Join(dir, "mappings.yaml")
-	client, err := kgo.NewClient(kgo.SeedBrokers(core.address("kafka")), kgo.TransactionalID("rebuild"),
+	client, err := kgo.NewClient(kgo.SeedBrokers(core.address("kafka")), testDialer(), kgo.TransactionalID("rebuild"),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	check := func(err error) {
 		t.Helper()

@@ -208,7 +208,9 @@ audit: {file: %[2]s}
 }
 
 // TestRevokedNode: the certificate of a node is taken back, and the cluster goes on without it. With a new one it comes back.
-func TestRevokedNode(t *testing.T) {
+func TestRevokedNode(t *testing.T) { simulated(t, testRevokedNode) }
+
+func testRevokedNode(t *testing.T) {
 	r := newRevoker(t)
 	r.sign("one")
 	two := r.sign("two")

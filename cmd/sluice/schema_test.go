@@ -157,7 +157,7 @@ var registryExchanges = []exchange{
 }
 
 func clusterIDOf(t *testing.T) string {
-	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("SLUICE_BOOTSTRAP")))
+	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("SLUICE_BOOTSTRAP")), testDialer())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +205,9 @@ func TestSchemaCompareAtTransitiveLevel(t *testing.T) {
 	}
 }
 
-func TestSchemaCommands(t *testing.T) {
+func TestSchemaCommands(t *testing.T) { simulated(t, testSchemaCommands) }
+
+func testSchemaCommands(t *testing.T) {
 	_, source := startRegistry(t)
 	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(orderV1 + "\r\n")
 	v1, v2 := writeFile(t, "v1.avsc", utf16), writeFile(t, "v2.json", "\ufeff"+orderV2)
@@ -252,7 +254,9 @@ func TestSchemaCommands(t *testing.T) {
 	}
 }
 
-func TestSchemasInABackup(t *testing.T) {
+func TestSchemasInABackup(t *testing.T) { simulated(t, testSchemasInABackup) }
+
+func testSchemasInABackup(t *testing.T) {
 	startRegistry(t)
 	place, empty := t.TempDir(), t.TempDir()
 	register := func(subject, text string) int {
@@ -307,6 +311,10 @@ func TestSchemasInABackup(t *testing.T) {
 }
 
 func TestRestoreOfTopicsPassesOverUnrelatedSchemaConflicts(t *testing.T) {
+	simulated(t, testRestoreOfTopicsPassesOverUnrelatedSchemaConflicts)
+}
+
+func testRestoreOfTopicsPassesOverUnrelatedSchemaConflicts(t *testing.T) {
 	startRegistry(t)
 	place := t.TempDir()
 	for _, line := range []string{

@@ -51,17 +51,25 @@ func ok(t *testing.T, stdin string, args ...string) string {
 // one may just be taken for dead.
 func eventually(t *testing.T, wanted func(out string) bool, args ...string) {
 	t.Helper()
-	late := time.After(testTimeout)
+	awaitResult(t, func(r result) bool { return r.code == 0 && wanted(r.out) }, args...)
+}
+
+// awaitResult runs one command line until its result is as wanted. Each run costs milliseconds of CPU time, so the
+// pauses grow with the wait.
+func awaitResult(t *testing.T, wanted func(result) bool, args ...string) {
+	t.Helper()
+	began := time.Now()
 	for {
 		r := sluice(t, "", args...)
-		if r.code == 0 && wanted(r.out) {
+		if wanted(r) {
 			return
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-late:
-			t.Fatalf("sluice %s: exit code %d after %v, printed %q, %s", strings.Join(args, " "), r.code, testTimeout, r.out, r.err)
+		waited := time.Since(began)
+		if waited > testTimeout {
+			t.Fatalf("sluice %s: exit code %d after %v, printed %q, %s",
+				strings.Join(args, " "), r.code, waited, r.out, r.err)
 		}
+		time.Sleep(min(100*time.Millisecond+waited/4, time.Second))
 	}
 }
 

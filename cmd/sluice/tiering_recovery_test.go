@@ -75,6 +75,10 @@ func segmentFiles(t *testing.T, bucket string) []string {
 }
 
 func TestTieredRestoreKeepsWhatIsIntact(t *testing.T) {
+	simulated(t, testTieredRestoreKeepsWhatIsIntact)
+}
+
+func testTieredRestoreKeepsWhatIsIntact(t *testing.T) {
 	bucket := t.TempDir()
 	lost := startTiered(t, bucket)
 	forever := []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("-1")}}

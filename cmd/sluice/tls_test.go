@@ -100,7 +100,9 @@ func TestCertificatesWithNamesAlone(t *testing.T) {
 }
 
 // TestNodesMoveToTLS restarts two nodes one by one, first with certificates beside nodes that have none, then with certificates alone. The cluster serves all the time.
-func TestNodesMoveToTLS(t *testing.T) {
+func TestNodesMoveToTLS(t *testing.T) { simulated(t, testNodesMoveToTLS) }
+
+func testNodesMoveToTLS(t *testing.T) {
 	dir := certificates(t)
 	text := fmt.Sprintf("{node: {cert: %[1]s/node.pem, key: %[1]s/node.key, ca: %[1]s/ca.pem}", dir)
 	plain, either, strict := write(t, "{}"), write(t, "tls: "+text+", nodeOptional: true}"), write(t, "tls: "+text+"}")

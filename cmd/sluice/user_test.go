@@ -23,7 +23,9 @@ import (
 )
 
 // TestUsers has a node whose clients log in within TLS, but for those of this machine.
-func TestUsers(t *testing.T) {
+func TestUsers(t *testing.T) { simulated(t, testUsers) }
+
+func testUsers(t *testing.T) {
 	dir, signer := certificates(t), newSigner(t)
 	keys := write(t, string(signer.public))
 	config := write(t, fmt.Sprintf(`
@@ -116,7 +118,9 @@ func (s signer) token(t *testing.T, subject string) string {
 }
 
 // TestCertificatesNameUsers: one that no rule fits is refused, and one is only shown where it is asked for.
-func TestCertificatesNameUsers(t *testing.T) {
+func TestCertificatesNameUsers(t *testing.T) { simulated(t, testCertificatesNameUsers) }
+
+func testCertificatesNameUsers(t *testing.T) {
 	dir := certificates(t)
 	for rules, want := range map[string]int{"RULE:^CN=node$/pump/": 0, "RULE:^CN=other$/pump/": 1} {
 		config := write(t, fmt.Sprintf("login: {clientAuth: requested, principalRules: %q}\ntls: {kafka: {cert: %[2]s/node.pem, key: %[2]s/node.key, ca: %[2]s/ca.pem}}\n", rules, dir))
@@ -162,7 +166,9 @@ func TestSecurityWarnings(t *testing.T) {
 }
 
 // TestGatewaysLogIn: by every mechanism that has a password.
-func TestGatewaysLogIn(t *testing.T) {
+func TestGatewaysLogIn(t *testing.T) { simulated(t, testGatewaysLogIn) }
+
+func testGatewaysLogIn(t *testing.T) {
 	config := write(t, "login: {mechanisms: [PLAIN, SCRAM-SHA-256, SCRAM-SHA-512]}\nfirstUser: {name: box, password: hidden}\n")
 	core := startCore(t, t.TempDir(), "-c", config)
 	flags := []string{"--sasl-user", "box", "--sasl-password-file", write(t, "hidden")}
