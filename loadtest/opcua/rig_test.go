@@ -16,6 +16,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"sluice/core/porttest"
 )
 
 var servers = flag.String("servers", "", "the OPC UA servers that run.sh has installed, separated by spaces")
@@ -148,13 +150,10 @@ func metric(address, name string) int {
 	return n
 }
 
-// freeAddresses returns distinct addresses on which nothing listens.
+// freeAddresses returns reserved addresses on which nothing listens.
 func (r rig) freeAddresses(n int) (all []string) {
 	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		r.must(err)
-		defer func() { _ = l.Close() }()
-		all = append(all, l.Addr().String())
+		all = append(all, porttest.Address(r))
 	}
 	return all
 }

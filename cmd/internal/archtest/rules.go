@@ -117,7 +117,7 @@ func (t *Tree) refuse(dir, target string) string {
 		return "no cgo in any binary"
 	}
 	to, ours := t.inModule(target)
-	if !ours || to == testkit {
+	if !ours || to == testkit || to == "core/porttest" {
 		return ""
 	}
 	from := first(dir)
