@@ -291,25 +291,7 @@ func (c *cluster) ready(name string) {
 	wait(c.t, name+" is ready", func() error { return testkit.CheckReady("http://" + addr) })
 }
 
-// wait tries until fn succeeds. The pause after an attempt is as long as the attempt, within limits, so that one that
-// starts a process or reads a whole table leaves CPU time to the processes that it waits for.
-func wait(t *testing.T, what string, fn func() error) {
-	t.Helper()
-	const shortest = 50 * time.Millisecond
-	const longest = 500 * time.Millisecond
-	deadline := time.Now().Add(patience)
-	for {
-		began := time.Now()
-		err := fn()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not after %v: %v", what, patience, err)
-		}
-		time.Sleep(min(max(time.Since(began), shortest), longest))
-	}
-}
+var wait = testkit.Await
 
 // createTopic creates a topic with three replicas as a patient user would: on a busy machine a node may just be taken for dead.
 func createTopic(t *testing.T, adm *kadm.Client, partitions int32, name string) {

@@ -149,20 +149,7 @@ func healthy(t *testing.T, addresses ...string) {
 	}
 }
 
-func wait(t *testing.T, what string, done func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for {
-		err := done()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within %v: %v", what, patience, err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
+var wait = testkit.Await
 
 func must(t *testing.T, err error) {
 	t.Helper()

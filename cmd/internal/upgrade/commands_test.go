@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"sluice/cmd/internal/conf"
@@ -18,12 +19,18 @@ import (
 // What a release's --help names, this one has: commands, flags, their short forms, kinds of value and defaults.
 func TestCommandLines(t *testing.T) {
 	now := current(t)
+	var helps sync.Map // of this release, by command line
 	eachRelease(t, func(t *testing.T, old release) {
 		for _, name := range []string{"sluice", "sluice-edge", "firmware-sim", "loadtest"} {
 			flags := 0
 			walk(t, old.program(name), nil, func(command []string, was help) {
-				is := helpOf(t, now.program(name), command)
 				line := strings.Join(append([]string{name}, command...), " ")
+				known, ok := helps.Load(line)
+				if !ok {
+					known = helpOf(t, now.program(name), command)
+					helps.Store(line, known)
+				}
+				is := known.(help)
 				for _, sub := range was.commands {
 					if !slices.Contains(is.commands, sub) {
 						t.Errorf("%s %s is gone", line, sub)

@@ -203,24 +203,7 @@ func (p *process) stop() {
 	}
 }
 
-// wait tries until fn succeeds.
-func wait(t *testing.T, what string, fn func() error) {
-	t.Helper()
-	late := time.After(patience)
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := fn()
-		if err == nil {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatalf("%s: not after %v: %v", what, patience, err)
-		}
-	}
-}
+var wait = testkit.Await
 
 // command runs a program to its end.
 func command(name string, args ...string) (string, error) {
