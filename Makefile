@@ -18,8 +18,9 @@ TOGETHER ?= $(shell echo $$(($(CPUS) + 4)))
 RACE_TOGETHER ?= $(shell echo $$(($(CPUS) + 1)))
 # The number of tests with whole nodes that run at the same time. They wait most of the time.
 WORKERS_CLI ?= $(shell echo $$(($(CPUS) + 3)))
-# There are ports for five workers: see portsPerWorker in cmd/internal/e2e.
-WORKERS_E2E ?= 5
+WORKERS_E2E ?= $(WORKERS_CLI)
+# The same for tests with a browser or a database, which need more CPU time.
+WORKERS_TOOLS ?= $(shell echo $$(($(CPUS) + 1)))
 
 VERSION := $(shell deploy/package/version.sh || echo unknown)
 # Less padding between functions makes the amd64 binaries 1% smaller.
@@ -220,7 +221,8 @@ race-others:
 e2e: e2e-go e2e-tools ## Run all end-to-end tests: real processes, a browser, databases, the manual's examples
 
 e2e-tools: build .data/python .data/seaweedfs
-	@PATH="$$PATH:$(CURDIR)/.data/seaweedfs/bin" $(E2E) -run '$(E2E_TOOLS)' ./cmd/internal/e2e/
+	@PATH="$$PATH:$(CURDIR)/.data/seaweedfs/bin" .ci/in-memory.sh $(E2E) $(call workers,$(WORKERS_TOOLS)) \
+	  -run '$(E2E_TOOLS)' ./cmd/internal/e2e/
 	@PATH="$$PATH:$(CURDIR)/.data/seaweedfs/bin" .ci/test.sh -count=1 -run '^TestContract$$' ./core/objstore/
 
 # An S3 server for the tests of core/objstore and the file sink.

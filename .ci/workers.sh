@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs each test of a package in its own process, WORKERS at a time. It is for tests that mostly wait but cannot call
-# t.Parallel, because they set environment variables, send signals or share ports.
+# t.Parallel, because they set environment variables, send signals or use global variables.
 #   go test -exec "$PWD/.ci/workers.sh WORKERS" PACKAGE
 # Go does not cache the results of a run with -exec.
 set -euo pipefail
@@ -12,7 +12,7 @@ work() {
   while read -r name; do
     mkdir "$dir/$name" 2>/dev/null || continue
     # A test that hangs prints its stacks before go test's own timeout kills this script.
-    if ! "$@" -test.timeout=10m "-test.run=^$name\$" </dev/null >"$dir/$name/output" 2>&1; then
+    if ! "$@" -test.timeout=15m "-test.run=^$name\$" </dev/null >"$dir/$name/output" 2>&1; then
       status=1
       echo "the process of $name failed" >>"$dir/$name/output"
     fi
