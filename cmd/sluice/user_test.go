@@ -172,7 +172,6 @@ func testGatewaysLogIn(t *testing.T) {
 	config := write(t, "login: {mechanisms: [PLAIN, SCRAM-SHA-256, SCRAM-SHA-512]}\nfirstUser: {name: box, password: hidden}\n")
 	core := startCore(t, t.TempDir(), "-c", config)
 	flags := []string{"--sasl-user", "box", "--sasl-password-file", write(t, "hidden")}
-	eventually(t, has("box"), append([]string{"user", "list"}, flags...)...)
 	for i, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		sasl := fmt.Sprintf("sasl: {mechanism: %s, user: box, password: hidden}", mechanism)
 		gateway := startEdge(t, "box", core.address("kafka"), "uplink: {"+sasl+"}\n")
@@ -192,7 +191,6 @@ func testGatewaysLogIn(t *testing.T) {
 func TestAPageLogsIn(t *testing.T) {
 	core := startCore(t, t.TempDir(), "-c", write(t, "login: {mechanisms: [SCRAM-SHA-512]}\nfirstUser: {name: page, password: hidden}\n"))
 	flags := []string{"--sasl-user", "page", "--sasl-password-file", write(t, "hidden")}
-	eventually(t, has("page"), append([]string{"user", "list"}, flags...)...)
 	ok(t, "", append([]string{"topic", "create", "mqtt"}, flags...)...)
 	page := start(t, "bridge", "-c", write(t, "sasl: {mechanism: SCRAM-SHA-512, user: page, password: hidden}"), "--core", core.address("kafka"), "--page", "127.0.0.1:0")
 	for late := time.Now().Add(testTimeout); ; {

@@ -210,6 +210,7 @@ func (b *Broker) Run(ctx context.Context) error {
 			return nil
 		})
 	}
+	b.awaitFirstUser(ctx)
 	g.Go(func() error { return b.serve(ctx) })
 	close(b.ready)
 	return g.Wait()

@@ -101,7 +101,9 @@ func TestFirstUser(t *testing.T) {
 	first := FirstUser{Name: "admin", Password: "first"}
 	c := startLogins(t, 1, func(n *testNode) { n.firstUser = first })
 	admin := passwords("admin", "first")[0]
-	c.await("the first user", func() bool { return hasUsers(c.nodes[0].ctl.Image()) })
+	if !hasUsers(c.nodes[0].ctl.Image()) {
+		t.Error("the node is ready without its first user")
+	}
 	if err := c.clientOf(0, admin).Ping(testContext(t)); err != nil {
 		t.Fatal(err)
 	}

@@ -18,6 +18,8 @@ type FirstUser struct{ Name, Password string }
 const (
 	// firstUserRetry is after how long the first user is tried again, and how often is looked whether an upgrade has become final.
 	firstUserRetry = 2 * time.Second
+	// firstUserTimeout limits how long a starting node holds its clients back for the first user.
+	firstUserTimeout = 10 * time.Second
 	// expiredTokensPeriod is how often expired delegation tokens are looked for: Kafka's delegation.token.expiry.check.interval.ms.
 	expiredTokensPeriod = time.Hour
 	// loginsEndAfter a change of passwords the connections end that logged in with the old ones. Whoever changes his own hears the answer, and can change the one for the
@@ -87,6 +89,24 @@ func (u *users) makeFirst(ctx context.Context) {
 			}
 		}
 		wait.Sleep(ctx, firstUserRetry)
+	}
+}
+
+// awaitFirstUser waits for makeFirst, because clients take a rejected login for a permanent error.
+func (b *Broker) awaitFirstUser(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, firstUserTimeout)
+	defer cancel()
+	for b.opts.FirstUser.Name != "" {
+		changed := b.ctl.Changed()
+		image := b.ctl.Image()
+		if hasUsers(image) || image.Level() < meta.LevelIdentities {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
