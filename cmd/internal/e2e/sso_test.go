@@ -41,7 +41,8 @@ func TestSingleSignOn(t *testing.T) {
 			r.press("Grant a role") // on the page at which the login began
 			r.fill("Kind of login", "Single sign-on group")
 			r.fill("Name", "north")
-			r.pick("north")
+			r.press("Edit as text") // the picker offers only places that have devices
+			r.fill("Devices", "place=north")
 			r.submit("Save")
 			r.signOut()
 			r.signOn("carl")
