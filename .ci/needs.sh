@@ -20,6 +20,7 @@ installed() {
     postgresql) compgen -G '/usr/lib/postgresql/*/bin/initdb' ;;
     python3-venv) python3 -c 'import ensurepip' ;;
     qemu-user-static) command -v qemu-arm-static ;;
+    tinyproxy-bin) command -v tinyproxy ;;
     *) command -v "$1" ;;
   esac >/dev/null 2>&1
 }
