@@ -90,11 +90,13 @@ func (c *Coordinator) consumerGroup(id string, now time.Time) *group {
 		c.extendConsumer(g, m, now)
 	}
 	if len(members) > 0 {
-		if between { // its members have no assignment of this generation, and may all be known already: nothing else would have them get one
-			g.consumer.epoch++
-		}
 		g.since = now
 		g.consumer.topics = c.topicsSum(g)
+		// The members may have no assignment of this generation, or one from before a topic grew. If the member that
+		// joins is static, nothing else would start a new epoch.
+		if between || c.hasUnowned(g) {
+			g.consumer.epoch++
+		}
 		c.writeConsumers(g)
 	}
 	if recorded {
@@ -102,6 +104,19 @@ func (c *Coordinator) consumerGroup(id string, now time.Time) *group {
 	}
 	c.noteState(g)
 	return g
+}
+
+// hasUnowned reports whether a consumer group subscribes to a partition that no member owns.
+func (c *Coordinator) hasUnowned(g *group) bool {
+	for name := range g.subscribed {
+		id, partitions, ok := c.config.Topics.Topic(name)
+		for p := int32(0); ok && p < partitions; p++ {
+			if g.consumer.owners[PartitionID{id, p}].member == nil {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // upgraded returns the members of a classic group as those of a consumer group, with what they may still use. Whoever joins for the first time has nothing and joins again.

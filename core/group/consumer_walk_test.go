@@ -135,6 +135,23 @@ func TestConsumerWalk(t *testing.T) {
 	})
 }
 
+// A static member changes its protocol, and so the group's, before the classic leader has noticed new partitions.
+func TestUpgradeAssignsNewPartitions(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newConsumerWalk(t)
+		for _, c := range w.consumers {
+			c.classic = true
+			c.instance = "i" + c.name
+		}
+		w.topics.set("t", rapid.Int32Range(0, 2).Draw(t, "partitions"))
+		for range 10 {
+			w.round()
+		}
+		w.changeProtocol(w.any(t))
+		w.converge()
+	})
+}
+
 func newConsumerWalk(t *rapid.T) *consumerWalk {
 	w := &consumerWalk{walk: newWalk(t), topics: &testTopics{version: 1, partitions: map[string]int32{"t": 3, "u": 2}}}
 	w.config.Topics, w.config.MaxSize, w.config.InitialDelay = w.topics, 0, 0
