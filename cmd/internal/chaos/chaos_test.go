@@ -171,7 +171,7 @@ func TestReleasesHaveNoSwitchboard(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if linked := slices.Contains(strings.Fields(string(deps)), us); linked != (tags != "" && program == "sluice") {
+			if linked := slices.Contains(strings.Fields(string(deps)), us); linked != (tags != "") {
 				t.Errorf("%s with tags %q links the switchboard: %v", program, tags, linked)
 			}
 		}
