@@ -20,7 +20,7 @@ RACE_TOGETHER ?= $(shell echo $$(($(CPUS) + 1)))
 WORKERS_CLI ?= $(shell echo $$(($(CPUS) + 3)))
 WORKERS_E2E ?= $(WORKERS_CLI)
 # The same for tests with a browser or a database, which need more CPU time.
-WORKERS_TOOLS ?= $(shell echo $$(($(CPUS) + 1)))
+WORKERS_TOOLS ?= $(shell echo $$(($(CPUS) + 2)))
 
 VERSION := $(shell deploy/package/version.sh || echo unknown)
 # Less padding between functions makes the amd64 binaries 1% smaller.

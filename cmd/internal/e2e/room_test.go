@@ -42,8 +42,12 @@ type room struct {
 	log *browserLog
 }
 
-// TestDashboardJobs runs the jobs on a `sluice dev` without simulated devices.
-func TestDashboardJobs(t *testing.T) {
+// The jobs are two tests, so that two processes can share them.
+func TestDashboardJobsAToM(t *testing.T) { runJobs(t, func(name string) bool { return name < "n" }) }
+func TestDashboardJobsNToZ(t *testing.T) { runJobs(t, func(name string) bool { return name >= "n" }) }
+
+// runJobs runs the selected jobs on a `sluice dev` without simulated devices.
+func runJobs(t *testing.T, selected func(name string) bool) {
 	s := &site{t: t, dir: t.TempDir()}
 	startDev(t, s.dir, "--devices", "0")
 	var err error
@@ -54,6 +58,9 @@ func TestDashboardJobs(t *testing.T) {
 	s.ctx = lastingBrowser(t, "en", 10*patience)
 	shared := enter(s)
 	for _, name := range slices.Sorted(maps.Keys(roomJobs)) {
+		if !selected(name) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			own := *s
 			own.t = t
