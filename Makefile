@@ -245,7 +245,7 @@ simulate: ## Simulate a cluster under faults for SEEDS=1-50; SEED=n replays one 
 	  $(if $(WORKLOADS),-workloads $(WORKLOADS)) $(SIMULATE)
 
 simulate-bugs: ## Put known bugs back, and show after how many seeds the simulation finds each
-	@go run ./cmd/internal/sim/simulate -bugs '$(or $(BUGS),*)' -seeds $(or $(SEEDS),1-200) $(SIMULATE)
+	@GOGC=600 go run ./cmd/internal/sim/simulate -bugs '$(or $(BUGS),*)' -seeds $(or $(SEEDS),1-200) $(SIMULATE)
 
 chaos: bin/sluice-chaos bin/loadtest ## Inject FAULTS=200 faults into a cluster and verify its data (as root)
 	@exec bin/loadtest chaos --faults $(FAULTS) $(if $(SEED),--seed $(SEED)) --result .data/chaos/result.json \

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"sluice/cmd/internal/sim/report"
@@ -15,9 +14,6 @@ import (
 // bugsDir has one patch for each known bug. Its text may have a line "Directed: FLAGS" with a scenario for the bug,
 // or a line "Test: ARGUMENTS" for go test, if a property test must find it.
 const bugsDir = "cmd/internal/sim/bugs"
-
-// These begin the names of the bugs that only their directed scenario can find.
-var directedPrefixes = []string{"site-", "notify-", "fleet-", "replicated-"}
 
 // searchBugs reports after how many seeds the search finds each bug.
 func searchBugs(ctx context.Context, o options, dir string) error {
@@ -48,12 +44,7 @@ func searchBugs(ctx context.Context, o options, dir string) error {
 		if o.program, err = build(ctx, dir, "", append(o.patches, patch)); err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(directedPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
-			found, err = o.searchBug(ctx, name, "random search")
-		}
-		if err == nil && !found {
-			found, err = o.searchDirected(ctx, name, patch)
-		}
+		found, err = o.searchDirected(ctx, name, patch)
 		if err != nil {
 			return err
 		}
@@ -92,6 +83,7 @@ func (o options) passesWithoutBug(ctx context.Context, seed uint64) bool {
 	return err == nil && len(r.Violations) == 0
 }
 
+// searchDirected searches in the scenario that the patch names, or in random ones if it names none.
 func (o options) searchDirected(ctx context.Context, name, patch string) (bool, error) {
 	text, err := os.ReadFile(patch)
 	if err != nil {
@@ -107,5 +99,5 @@ func (o options) searchDirected(ctx context.Context, name, patch string) (bool, 
 			return o.searchBug(ctx, name, "a directed scenario ("+strings.TrimSpace(args)+")")
 		}
 	}
-	return false, nil
+	return o.searchBug(ctx, name, "random search")
 }
