@@ -13,9 +13,8 @@ FAULTS ?= 200
 FUZZTIME ?= 10s
 GROUP ?= franz-go seeds kcat java-cli python
 CPUS := $(shell getconf _NPROCESSORS_ONLN)
-# The number of packages tested in parallel. Cluster tests mostly wait, except with the race detector.
+# The number of packages tested in parallel. Cluster tests mostly wait.
 TOGETHER ?= $(shell echo $$(($(CPUS) + 4)))
-RACE_TOGETHER ?= $(shell echo $$(($(CPUS) + 1)))
 # The number of tests with whole nodes that run at the same time. They wait most of the time.
 WORKERS_CLI ?= $(shell echo $$(($(CPUS) + 3)))
 WORKERS_E2E ?= $(WORKERS_CLI)
@@ -197,7 +196,8 @@ check: ## Check formatting, lint, the exported API, the import rules and the wor
 race race-short: export GORACE := atexit_sleep_ms=0 $(GORACE)
 
 race: ## Run all unit and integration tests with the race detector
-	@CGO_ENABLED=1 .ci/test.sh -race -p $(RACE_TOGETHER) -timeout 40m ./...
+	@$(MAKE) --no-print-directory -k race-clusters race-others RACE_FLAGS='-timeout 90m' \
+	  RACE_PACKAGES='$(patsubst sluice/%,./%/,$(shell go list ./...))'
 
 # The packages that start goroutines or use locks or atomics, and cmd/sluice, whose tests run whole nodes.
 CONCURRENCY := ^\s+go [[:alnum:]._]+\(|"sync(/atomic)?"|/errgroup"
@@ -207,16 +207,18 @@ CONCURRENT = ./cmd/sluice/ $(sort $(dir $(shell grep -rlE --include='*.go' --exc
 race-short: compiled-race ## Run the fast tests of the concurrent packages with the race detector
 	@$(MAKE) --no-print-directory -k -j race-clusters race-others
 
-RACE_SHORT = CGO_ENABLED=1 .ci/test.sh -race -short -skip '$(call slow,1)' -timeout 20m
+RACE_FLAGS = -short -skip '$(call slow,1)' -timeout 20m
+RACE_PACKAGES = $(CONCURRENT)
+RACE = CGO_ENABLED=1 .ci/test.sh -race $(RACE_FLAGS)
 # These run whole clusters on simulated time. The race detector can crash when timers of one synctest bubble fire on two
 # CPUs at once (golang/go#78156).
 CLUSTERS := ./core/broker/ ./core/replica/ ./core/shard/
 
 race-clusters:
-	@$(RACE_SHORT) -cpu 1 -p 2 $(CLUSTERS)
+	@$(RACE) -cpu 1 -p 2 $(CLUSTERS)
 
 race-others:
-	@$(RACE_SHORT) -p $(CPUS) $(filter-out $(CLUSTERS),$(CONCURRENT))
+	@$(RACE) -p $(CPUS) $(filter-out $(CLUSTERS),$(RACE_PACKAGES))
 
 e2e: e2e-go e2e-tools ## Run all end-to-end tests: real processes, a browser, databases, the manual's examples
 
