@@ -1,11 +1,9 @@
 package dashboard
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -18,6 +16,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"sluice/cmd/internal/cli"
+	"sluice/cmd/internal/conf"
+	"sluice/core/payload/decode"
 	"sluice/core/secret"
 )
 
@@ -79,19 +79,38 @@ func readFile(name string) (file map[string][]object, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var parsed any
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	if err := decoder.Decode(&parsed); err != nil && !errors.Is(err, io.EOF) {
+	var document yaml.Node
+	if _, err := decode.YAML(text, &document, nil); err != nil {
 		return nil, err
 	}
-	if !errors.Is(decoder.Decode(new(any)), io.EOF) {
-		return nil, errors.New(`it has several YAML documents: remove the lines "---"`)
+	keepAsTyped(&document)
+	var parsed any
+	if err := document.Decode(&parsed); err != nil {
+		return nil, err
 	}
 	text, err = json.Marshal(parsed)
 	if err != nil || json.Unmarshal(text, &file) != nil || len(file) == 0 {
 		return nil, errors.New("it must have a list of entries for each kind, as `sluice dashboard export` prints")
 	}
 	return file, nil
+}
+
+// keepAsTyped keeps the YAML library from reading 010 as octal, and from adding a time to text that looks like a date.
+// decode.YAML does that only for settings whose types it knows.
+func keepAsTyped(n *yaml.Node) {
+	for _, child := range n.Content {
+		keepAsTyped(child)
+	}
+	switch n.Tag {
+	case "!!timestamp":
+		n.Tag = "!!str"
+	case "!!int":
+		var number int64
+		err := decode.Setting("", n.Value, &number)
+		if err == nil {
+			n.Value = strconv.FormatInt(number, 10)
+		}
+	}
 }
 
 // prepare has the bridge check each entry, and finds the changes. Deletions come last, and in the reverse order of the
@@ -142,7 +161,7 @@ func (p *plan) add(k *kind, entry object, rows map[string]object) (key string, e
 		return key, nil
 	}
 	body := k.editOf(entry, rows[key])
-	if err := addSecret(body); err != nil {
+	if err := p.addSecret(body); err != nil {
 		return key, err
 	}
 	// The bridge returns the entry as it would store it, so that mere differences of spelling are no change.
@@ -172,15 +191,32 @@ func (p *plan) add(k *kind, entry object, rows map[string]object) (key string, e
 }
 
 // addSecret replaces the name of a file by its content.
-func addSecret(body object) (err error) {
-	if body["secret"] != nil {
+func (p *plan) addSecret(body object) error {
+	if body["secret"] != nil || body["refresh_token"] != nil {
 		return errors.New("a secret must not be in this file: put it into another, and name that in secret_file")
 	}
-	if name, ok := body["secret_file"].(string); ok {
-		delete(body, "secret_file")
-		body["secret"], err = secret.ReadFile(name)
+	name, ok := body["secret_file"].(string)
+	if !ok {
+		return nil
 	}
-	return err
+	var path string
+	if err := decode.Setting("secret_file", name, &path); err != nil {
+		return err
+	}
+	value, err := secret.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	// With OAuth, a second line is the refresh token.
+	first, second, hasSecond := strings.Cut(value, "\n")
+	if hasSecond && body["token_endpoint"] != nil {
+		value = strings.TrimSuffix(first, "\r")
+		body["refresh_token"] = second
+	}
+	conf.WarnOfBOM(p.c.ErrOrStderr(), path, strings.TrimSpace(value)) // the bridge also trims it
+	delete(body, "secret_file")
+	body["secret"] = value
+	return nil
 }
 
 // awaitsCreation reports whether an entry was rejected for referring to one that this apply creates.

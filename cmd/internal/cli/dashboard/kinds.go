@@ -34,11 +34,16 @@ var kinds = []kind{
 	},
 	{
 		name: "channels", route: "channels", remove: "channels/delete", key: []string{"name"},
-		outer: []string{"name", "kind", "address", "user", "from", "tls", "topic", "body"},
+		outer: []string{
+			"name", "kind", "address", "user", "from", "tls", "topic", "body", "token_endpoint", "client_id", "scope",
+		},
 	},
 	{
 		name: "recipients", route: "recipients", remove: "recipients/delete", key: []string{"name"},
-		outer: []string{"name", "channel", "to", "language", "select", "severity", "builtin", "repeat_minutes"},
+		outer: []string{
+			"name", "channel", "to", "language", "timezone", "select", "severity", "builtin", "repeat_minutes",
+			"heartbeat_minutes",
+		},
 	},
 	{
 		name: "controls", route: "controls", list: "offers", remove: "controls", key: []string{"model"},
