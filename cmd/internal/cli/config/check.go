@@ -75,7 +75,7 @@ func (o checkOptions) check(c *cobra.Command, name string) (kind string, err err
 		}
 		return "users", nil
 	}
-	if o.kind == "mappings" || o.kind == "" && FileKinds[base] == nil && isMappingsFile(name) {
+	if o.kind == "mappings" || (o.kind == "" && FileKinds[base] == nil && isMappingsFile(name, base)) {
 		warnOf(c, name, &mappingsFile{})
 		if _, err := decode.Open(name); err != nil {
 			return "", cli.Usage(c, err)
@@ -121,10 +121,15 @@ func checkOtherFiles(c *cobra.Command, config conf.Validator) error {
 		warnOfMissing(c, config)
 		return config.CheckFiles()
 	case *bridge.Config:
+		ownTargets := len(config.Alerts.Set.Notify) // those of the file are appended
 		if err := config.Alerts.LoadAndWarn(conf.WarnTo(c.ErrOrStderr())); err != nil {
 			return fmt.Errorf("alerts.file: %w", err)
 		}
 		if err := stream.LintRules(config.Alerts.Set.Rules); err != nil {
+			return fmt.Errorf("alerts.file: %s: %w", config.Alerts.File, err)
+		}
+		fromFile := bridge.AlertRules{Notify: config.Alerts.Set.Notify[ownTargets:]}
+		if err := checkCertificates(&fromFile); err != nil {
 			return fmt.Errorf("alerts.file: %s: %w", config.Alerts.File, err)
 		}
 	}

@@ -17,14 +17,22 @@ import (
 
 var mappingsList = regexp.MustCompile(`(?m)^mappings:\s+- `)
 
-// isMappingsFile reports whether a file is a mappings file. In the other kinds of file, "mappings" is a path.
-func isMappingsFile(name string) bool {
+// isMappingsFile reports whether a file is a mappings file. In the other kinds of file, "mappings" is a path, and
+// "devices" is a section. base is the file's name without its directory and extension.
+func isMappingsFile(name, base string) bool {
 	var top map[string]any
 	if text, err := os.ReadFile(name); err != nil || yaml.Unmarshal(text, &top) != nil {
 		return mappingsList.Match(text)
 	}
 	_, hasList := top["mappings"].([]any)
 	_, hasPath := top["mappings"].(string)
+	if base == "mappings" {
+		return !hasPath
+	}
+	_, hasSection := top["devices"].(map[string]any)
+	if hasSection && !hasList {
+		return false
+	}
 	for setting := range top {
 		if conf.Fit([]byte(strconv.Quote(setting)+":"), &decode.Config{}) < 1 {
 			return hasList && top["core"] == nil
