@@ -1,5 +1,5 @@
-// Package clitest runs one command group in a test, with temporary files and a stub of an HTTP API. It starts no node,
-// and applies no connection profile.
+// Package clitest runs one command group in a test, with temporary files and a stub of an HTTP API or of Kafka.
+// It starts no node, and applies no connection profile.
 package clitest
 
 import (
@@ -57,6 +57,19 @@ func Contains(t testing.TB, out string, texts ...string) {
 		if !strings.Contains(out, text) {
 			t.Errorf("%q is missing from:\n%s", text, out)
 		}
+	}
+}
+
+// Rows checks the rows of a table below its header, and their order. Each row must begin with the wanted cells, which
+// are separated by single spaces.
+func Rows(t testing.TB, table string, want ...string) {
+	t.Helper()
+	rows := strings.Split(strings.TrimSpace(table), "\n")[1:]
+	beginsWith := func(row, cells string) bool {
+		return strings.HasPrefix(strings.Join(strings.Fields(row), " ")+" ", cells+" ")
+	}
+	if !slices.EqualFunc(rows, want, beginsWith) {
+		t.Errorf("want the rows %q, got:\n%s", want, table)
 	}
 }
 
