@@ -34,6 +34,10 @@ func removeCommand() *cobra.Command {
 		if matchesAll := slices.Contains(filters, admin.ACL{}); matchesAll != all {
 			return cli.Usagef(c, "specify users, resources or operations, or --all alone")
 		}
+		if !all && s.hasEmptyFilter(c, users) {
+			return cli.Usagef(c, "a user or a flag's value is empty, which would match everything: "+
+				"check for an unset variable or a stray comma")
+		}
 		return conn.Run(c, func(ctx context.Context, client *admin.Client) error {
 			removed, err := client.RemoveACLs(ctx, filters...)
 			if len(removed) == 0 {
@@ -43,4 +47,14 @@ func removeCommand() *cobra.Command {
 		})
 	}
 	return cli.Withdraws(c)
+}
+
+// hasEmptyFilter reports whether an empty value would make the selection wider than it looks.
+func (s *selection) hasEmptyFilter(c *cobra.Command, users []string) bool {
+	given := func(flags ...string) bool { return slices.ContainsFunc(flags, c.Flags().Changed) }
+	emptyName := slices.Contains(slices.Concat(users, s.topics, s.groups, s.transactionalIDs, s.hosts), "")
+	noResource := given("topic", "group", "transactional-id") && len(s.resources()) == 0
+	noOperation := given("allow", "deny") && len(s.allow)+len(s.deny) == 0
+	noHost := given("from") && len(s.hosts) == 0
+	return emptyName || noResource || noOperation || noHost
 }
