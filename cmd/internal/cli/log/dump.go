@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,12 +67,14 @@ func filesIn(paths []string) ([]string, error) {
 		}
 		var found []string
 		for _, pattern := range []string{"*.log", "*.rlog", checkpointFile, "log/*.rlog", journalFile} {
-			names, err := filepath.Glob(filepath.Join(path, pattern))
+			names, err := fs.Glob(os.DirFS(path), pattern) // the directory's own name is not a pattern
 			if err != nil {
 				return nil, err
 			}
 			slices.Sort(names)
-			found = append(found, names...)
+			for _, name := range names {
+				found = append(found, filepath.Join(path, name))
+			}
 		}
 		if len(found) == 0 {
 			return nil, hint.With(fmt.Errorf("%s contains no data file", path),
