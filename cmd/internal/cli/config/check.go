@@ -82,6 +82,9 @@ func (o checkOptions) check(c *cobra.Command, name string) (kind string, err err
 		}
 		return "mappings", nil
 	}
+	if o.kind != "" && FileKinds[o.kind] == nil {
+		return "", cli.Usagef(c, "--kind %q: must be mappings, users, %s", o.kind, kindNames)
+	}
 	kind, config, err := load(c, o.kind, name)
 	if err != nil {
 		return "", err

@@ -63,6 +63,11 @@ func TestKindFlagOverridesTheName(t *testing.T) {
 	}
 }
 
+func TestWrongKindListsAllKinds(t *testing.T) {
+	out := run(t, "check --kind moon "+clitest.File(t, "a.yaml", ""), 2)
+	clitest.Contains(t, out, "mappings", "users", "core", "edge", "bridge", "alerts", "connect")
+}
+
 func TestCheckOfSeveralFiles(t *testing.T) {
 	core := clitest.File(t, "core.yaml", "id: 1")
 	alerts := clitest.File(t, "alerts.yaml", hotRule)
