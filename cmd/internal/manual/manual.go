@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+	"github.com/spf13/pflag"
 )
 
 // Main writes the pages below the directory that the command line names, as they lie in /usr/share, and ends the process.
@@ -45,7 +46,24 @@ func write(root *cobra.Command, dir string) error {
 		return err
 	}
 	root.DisableAutoGenTag = true // else each page ends with the name of the library that made it
+	escapeHelp(root, map[*pflag.Flag]bool{})
 	return writePages(root, pages)
+}
+
+// escapeHelp protects the help of a command and its subcommands from GenMan, which reads it as Markdown.
+func escapeHelp(c *cobra.Command, escaped map[*pflag.Flag]bool) {
+	special := strings.NewReplacer("*", `\*`, "<", `\<`)
+	c.Short = replaceOutsideCode(c.Short, special)
+	c.Long = replaceOutsideCode(c.Long, special)
+	c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+		if !escaped[f] { // commands can share a flag
+			f.Usage = replaceOutsideCode(f.Usage, special)
+			escaped[f] = true
+		}
+	})
+	for _, sub := range c.Commands() {
+		escapeHelp(sub, escaped)
+	}
 }
 
 // writePages writes the page of a command and those of the commands below it.

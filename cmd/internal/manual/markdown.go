@@ -74,9 +74,13 @@ func FlagTable(b *strings.Builder, flags *pflag.FlagSet, selected func(*pflag.Fl
 
 // escape protects help text from Markdown, except within code spans.
 func escape(text string) string {
+	return replaceOutsideCode(text, strings.NewReplacer("*", `\*`, "<", "&lt;", "$", `\$`))
+}
+
+func replaceOutsideCode(text string, r *strings.Replacer) string {
 	parts := strings.Split(text, "`")
 	for i := 0; i < len(parts); i += 2 {
-		parts[i] = strings.NewReplacer("*", `\*`, "<", "&lt;", "$", `\$`).Replace(parts[i])
+		parts[i] = r.Replace(parts[i])
 	}
 	return strings.Join(parts, "`")
 }
