@@ -34,9 +34,6 @@ func benchCommand(o *common) *cobra.Command {
 		Example: "  loadtest bench --only produce-1k,acks-1000 -d 5s -o text\n" +
 			"  loadtest bench --against /tmp/before/sluice --only e2e-500 -o text",
 		RunE: func(c *cobra.Command, _ []string) error {
-			if o.out != "json" && o.out != "text" {
-				return fmt.Errorf("%w: invalid output format %q: use json or text", errUsage, o.out)
-			}
 			ctx, stop := signal.NotifyContext(c.Context(), syscall.SIGHUP) // Kafka would outlive a closed terminal
 			defer stop()
 			b.Duration, b.Progress = cmp.Or(o.duration, benchDuration), o.progress()

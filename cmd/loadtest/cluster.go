@@ -110,12 +110,8 @@ func missed(failures []string) error {
 
 // printPhases prints a result as JSON, or its phases as a table.
 func (o *common) printPhases(w io.Writer, whole any, phases []loadtest.PhaseResult) error {
-	switch o.out {
-	case "json":
+	if o.out == "json" {
 		return json.NewEncoder(w).Encode(whole)
-	case "text":
-	default:
-		return fmt.Errorf("%w: invalid output format %q: use json or text", errUsage, o.out)
 	}
 	fmt.Fprintf(w, "%-34s %6s %7s %6s  %-26s %-20s  %s\n",
 		"phase", "s", "sent", "errors", "produce ms p50/p99/max", "end to end p50/p99", "peak RSS MB (files, CPU seconds)")

@@ -21,9 +21,6 @@ func drainCommand(o *common) *cobra.Command {
 			if l.Messages < 1 || l.Kbit < 0 || l.Alarms < 0 {
 				return fmt.Errorf("%w: --messages must be at least 1, and --kbit and --alarms must not be negative", errUsage)
 			}
-			if o.out != "json" && o.out != "text" {
-				return fmt.Errorf("%w: invalid output format %q: use json or text", errUsage, o.out)
-			}
 			remove, err := scratch(&l.Nodes)
 			if err != nil {
 				return err

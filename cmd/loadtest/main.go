@@ -67,6 +67,12 @@ func root() *cobra.Command {
 	}
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %v; see --help", errUsage, err) })
 	var o common
+	c.PersistentPreRunE = func(*cobra.Command, []string) error {
+		if o.out != "json" && o.out != "text" {
+			return fmt.Errorf("%w: invalid output format %q: use json or text", errUsage, o.out)
+		}
+		return nil
+	}
 	f := c.PersistentFlags()
 	f.StringSliceVarP(&o.brokers, "brokers", "b", []string{"127.0.0.1:9092"}, "Kafka bootstrap brokers")
 	f.BoolVarP(&o.quiet, "quiet", "q", false, "Do not show progress")
@@ -121,9 +127,6 @@ func (o *common) print(w io.Writer, r loadtest.Result, whole any) error {
 		_, err := fmt.Fprintf(w, "%s: %d operations in %.1f s, %.0f/s, %.1f MB/s, errors %d %s\nlatency ms: p50 %.2f  p99 %.2f  max %.2f, longest pause %.0f ms\n",
 			r.Load, r.Operations, r.Seconds, r.PerSecond, r.MBPerS, r.Errors, r.FirstError, r.LatencyMs["p50"], r.LatencyMs["p99"], r.LatencyMs["max"], r.PauseMs)
 		return err
-	}
-	if o.out != "json" {
-		return fmt.Errorf("%w: invalid output format %q: use json or text", errUsage, o.out)
 	}
 	return json.NewEncoder(w).Encode(whole)
 }
