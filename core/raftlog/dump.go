@@ -1,9 +1,11 @@
 package raftlog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -32,7 +34,8 @@ type DumpRecord struct {
 var ErrNotInUse = errors.New("the file is preallocated for later use and contains no log entries")
 
 // Dump shows the records of one file up to its end, which is the first that does not follow from the one before. The file may be in use.
-// Whether what follows the end was never synced, or is damage, only the whole log tells (FORMAT.md, recovery).
+// It returns ErrDamaged if a later record of the file shows that an invalid part had been synced. Whether the file's
+// last write is torn or damaged, only the whole log tells (FORMAT.md, recovery).
 func Dump(fsys vfs.FS, path string, show func(DumpRecord) error) error {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -53,11 +56,11 @@ func Dump(fsys vfs.FS, path string, show func(DumpRecord) error) error {
 		return err
 	}
 	if !ok {
-		return ErrNotInUse
+		return withoutHeader(w, path)
 	}
 	sequence, previous := h.firstSeq, h.prevCRC
 	for at := int64(fileHeaderBytes); ; {
-		r, payload, err := w.record(at, h.life)
+		r, payload, err := w.liveRecord(at, h.life, sequence)
 		if errors.Is(err, errBadRecord) || err == nil && (r.seq != sequence || r.prevCRC != previous) {
 			return nil
 		}
@@ -75,6 +78,41 @@ func Dump(fsys vfs.FS, path string, show func(DumpRecord) error) error {
 		sequence, previous = sequence+1, r.crc
 		at += recordSpace(int64(r.length))
 	}
+}
+
+// withoutHeader tells a spare file from one whose header is damaged.
+func withoutHeader(w *window, path string) error {
+	life, _ := parseFileName(filepath.Base(path))
+	first, _, err := w.record(fileHeaderBytes, life)
+	if errors.Is(err, errBadRecord) {
+		return ErrNotInUse
+	}
+	if err != nil {
+		return err
+	}
+	synced, err := w.syncedAfter(fileHeaderBytes, life, first.seq)
+	if err != nil || !synced {
+		return cmp.Or(err, ErrNotInUse)
+	}
+	return fmt.Errorf("%w: the file has synced records, but no valid header", ErrDamaged)
+}
+
+// liveRecord is like record, for a file that may be growing. It returns ErrDamaged for a bad record that was synced.
+func (w *window) liveRecord(at int64, life, sequence uint64) (recordHeader, []byte, error) {
+	r, payload, err := w.record(at, life)
+	if !errors.Is(err, errBadRecord) {
+		return r, payload, err
+	}
+	synced, err := w.syncedAfter(at, life, sequence)
+	if err != nil || !synced {
+		return r, nil, cmp.Or(err, errBadRecord)
+	}
+	w.buf = w.buf[:0] // the record may have been written since the first read
+	r, payload, err = w.record(at, life)
+	if errors.Is(err, errBadRecord) {
+		err = fmt.Errorf("%w: the record at byte %d was synced to disk, but is invalid", ErrDamaged, at)
+	}
+	return r, payload, err
 }
 
 func describe(r recordHeader, payload []byte) (DumpRecord, error) {
