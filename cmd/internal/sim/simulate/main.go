@@ -55,9 +55,12 @@ func parseFlags() (o options) {
 func (o *options) setSeeds(text string) (err error) {
 	if count, ok := strings.CutPrefix(text, "new:"); ok {
 		n, err := strconv.ParseUint(count, 10, 32)
+		if err != nil || n == 0 {
+			return errors.New("N in new:N must be a positive number")
+		}
 		o.first = uint64(time.Now().UnixMilli())
 		o.last = o.first + n - 1
-		return err
+		return nil
 	}
 	if _, err := fmt.Sscanf(text, "%d-%d", &o.first, &o.last); err != nil || o.first < 1 || o.last < o.first {
 		return errors.New("must be a range of seeds such as 1-50 (positive numbers, lowest first), " +

@@ -22,7 +22,7 @@ func TestSeeds(t *testing.T) {
 	if err != nil || o.first <= 1999 || o.last-o.first != 499 {
 		t.Errorf("new:500: got %d-%d, %v", o.first, o.last, err)
 	}
-	for _, text := range []string{"", "7", "0-5", "9-5", "new:", "new:-1"} {
+	for _, text := range []string{"", "7", "0-5", "9-5", "new:", "new:0", "new:-1"} {
 		err := o.setSeeds(text)
 		if err == nil {
 			t.Errorf("%q was accepted", text)
