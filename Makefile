@@ -1,5 +1,6 @@
 # `make run` starts Sluice on this machine, `make test` tests it, and `make help` lists all targets.
 SHELL := /bin/bash
+unexport CDPATH
 # All targets compile with the same flags, so that they share Go's build cache.
 export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath

@@ -3,6 +3,7 @@
 # .ci/api-changes.txt does not list. The API of each release is computed once and kept in .data/api.
 #   .ci/api.sh [build]      build only builds apidiff and computes the API of the releases
 set -euo pipefail
+unset CDPATH
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 releases=(fded53650ccb8244c77a3cc48a974c1c11c88a76 cda09143ec0f6a9eea63359f1581aef0283cd424

@@ -5,6 +5,7 @@
 # gofmt, go vet and staticcheck apply to all Go code. The other linters apply to Go lines and to files that are newer
 # than the baseline commit, including uncommitted ones. A file that was only moved is not new.
 set -euo pipefail
+unset CDPATH
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 baseline=fded53650ccb8244c77a3cc48a974c1c11c88a76
@@ -22,7 +23,11 @@ fail() { echo "lint: $*" >&2; exit 1; }
 need() { command -v "$1" >/dev/null || fail "$1 is not installed: install the package $2"; }
 
 # diff_from_baseline OPTION...: git diff, in which untracked files count as added.
-diff_from_baseline() { GIT_INDEX_FILE=$work/index git diff --no-color --no-ext-diff -M -l0 "$baseline" "$@"; }
+# The options override personal settings, with which the linters would find no new lines, or too many.
+diff_from_baseline() {
+  GIT_INDEX_FILE=$work/index git -c core.quotePath=false diff --no-color --no-ext-diff --no-relative \
+    --src-prefix=a/ --dst-prefix=b/ --inter-hunk-context=0 -M -l0 "$baseline" "$@"
+}
 
 find_baseline() {
   git cat-file -e "$baseline^{commit}" 2>/dev/null || fail "commit ${baseline:0:7} is missing, so new code cannot be" \
@@ -122,7 +127,7 @@ fi
 for check in "$@"; do
   declare -F "check_$check" >/dev/null || fail "unknown check \"$check\": use format, go, headers, js, sh, py or workflows"
 done
-find_baseline
+[ "$*" = format ] || find_baseline
 failed=()
 for check in "$@"; do
   echo "-- $check"

@@ -3,6 +3,7 @@
 # when `make test`, `make test-short` or `make race-short` has become slow.
 #   .ci/slow-tests.sh [LOG]      LOG is the output of these targets or .ci/run with TEST_FLAGS='-v -count=1'
 set -euo pipefail
+unset CDPATH
 dir=$(dirname "${BASH_SOURCE[0]}")
 if [ $# = 0 ]; then
   set -- "$(mktemp)"

@@ -4,6 +4,7 @@
 #   0.2.0~dev.20270105120000.gabc1234, 0.2.0~rc.1, 0.2.0~rc.1+3.gabc1234, 0.2.0, 0.2.0+12.gdef5678, 0.2.1
 #   deploy/package/version.sh [COMMIT]      without COMMIT: the working tree
 set -euo pipefail
+unset CDPATH
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 commit=${1:-HEAD}
 if [ $# = 0 ]; then changelog=$(<CHANGELOG.md); else changelog=$(git show "$commit:CHANGELOG.md"); fi

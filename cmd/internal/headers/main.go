@@ -77,7 +77,7 @@ func addedLines(diff io.Reader) (map[string]map[int]bool, error) {
 	lines.Buffer(nil, 1<<24)
 	for lines.Scan() {
 		if file, ok := strings.CutPrefix(lines.Text(), "+++ b/"); ok {
-			name = file
+			name = strings.TrimSuffix(file, "\t") // git adds a tab to a name with a space
 			added[name] = map[int]bool{}
 		}
 		if words := strings.Fields(lines.Text()); strings.HasPrefix(lines.Text(), "@@ ") && added[name] != nil {
