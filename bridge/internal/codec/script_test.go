@@ -34,7 +34,6 @@ func TestScripts(t *testing.T) {
 		{"Decoder = () => {\n throw new Error('no') }", "codec: the script threw Error: no at line 2"},
 		{"Decoder = () => { throw {toString() { throw 1 }} }", "codec: the script threw an exception"},
 		{"Decoder = () => { const a = {}; a.a = a; return a }", "codec: the script threw TypeError: Converting circular"},
-		{"Decoder = () => ({a: 'x'.repeat(2e6)})", "codec: the script returned 2000017 bytes"},
 		{"const fs = require('fs'); function decodeUplink(input) " + body, good},
 		{"Decoder = () => require('fs').readFileSync('a')", `codec: the script threw Error: module "fs" is not available`},
 		{"Decoder = () => Decoder()", "codec: " + errCallDepth.Error()},
@@ -63,6 +62,14 @@ func valueOf(t *testing.T, expression string) string {
 		t.Errorf("%s gives %s, and then %s", expression, results[0], results[1])
 	}
 	return results[0]
+}
+
+// In a child process on a slow machine, the script would reach the limit of CPU time first.
+func TestOutputIsLimited(t *testing.T) {
+	got := valueOf(t, "({a: 'x'.repeat(2 ** 20)})")
+	if got != "the script returned 1048584 bytes, and the limit is 1048576" {
+		t.Errorf("got %.100s", got)
+	}
 }
 
 func TestScriptsAreIsolated(t *testing.T) {
