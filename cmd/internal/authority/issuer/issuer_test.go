@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -251,12 +252,14 @@ func TestRenewerThroughAnOutage(t *testing.T) {
 			Identity: func() *identity.Identity { return &h.Identity }, Machine: h.machine,
 			Rejected: func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
 		}
-		dials, offline := 0, false
+		var dials atomic.Int64
+		var offline atomic.Bool
 		r.fault = func(step string) error {
 			if step != "dial" {
 				return nil
 			}
-			if dials++; offline {
+			dials.Add(1)
+			if offline.Load() {
 				return errCut
 			}
 			return nil
@@ -274,13 +277,14 @@ func TestRenewerThroughAnOutage(t *testing.T) {
 		}
 		after(lifetime*14/10, "")
 		var metrics strings.Builder
-		if renewer.WritePrometheus(&metrics); dials != 1+3*3 || !strings.Contains(metrics.String(), "renewals_total 3\n") {
-			r.Errorf("%d connections, and\n%s", dials, &metrics)
+		renewer.WritePrometheus(&metrics)
+		if dials.Load() != 1+3*3 || !strings.Contains(metrics.String(), "renewals_total 3\n") {
+			r.Errorf("%d connections, and\n%s", dials.Load(), &metrics)
 		}
-		offline = true
+		offline.Store(true)
 		after(lifetime/2, "cannot renew the certificate: core:9092: cut")
 		after(lifetime, "cannot renew")
-		offline = false
+		offline.Store(false)
 		after(time.Hour, "approval is required (expired)")
 		r.admin(func(l *Ledger) error { l.ApproveExpired(time.Now()); return nil })
 		after(time.Hour, "")
