@@ -101,7 +101,8 @@ func (m *meters) run(ctx context.Context) {
 	for late := pick(s.world, 0.1, 0.5); wait.Sleep(ctx, s.between(0, 2*time.Second)); {
 		for range 1 + s.rand.IntN(4) {
 			at := time.Now()
-			if s.chance(late) {
+			isLate := s.chance(late)
+			if isLate {
 				at = at.Add(-s.between(0, 3*time.Hour))
 			}
 			for used[at.UnixMilli()] {
@@ -109,7 +110,12 @@ func (m *meters) run(ctx context.Context) {
 			}
 			used[at.UnixMilli()] = true
 			r := s.newReading(meterName(s.rand.IntN(meterCount)), pick(s.world, "level", "flow"), at)
-			r.send(m.client, kgo.SliceRecord(fmt.Appendf(nil, `{"value":%d,"ts":%d}`, r.value, r.earliest)))
+			record := kgo.SliceRecord(fmt.Appendf(nil, `{"value":%d,"ts":%d}`, r.value, r.earliest))
+			if !isLate && s.chance(0.5) {
+				// If a reading is stored twice, an export shows that only for one without a time of its own.
+				record = &kgo.Record{Value: fmt.Appendf(nil, `{"value":%d}`, r.value), Timestamp: at}
+			}
+			r.send(m.client, record)
 		}
 	}
 }
