@@ -56,7 +56,7 @@ func (o *options) setSeeds(text string) (err error) {
 	if count, ok := strings.CutPrefix(text, "new:"); ok {
 		n, err := strconv.ParseUint(count, 10, 32)
 		if err != nil || n == 0 {
-			return errors.New("N in new:N must be a positive number")
+			return errors.New("new:N needs a positive number")
 		}
 		o.first = uint64(time.Now().UnixMilli())
 		o.last = o.first + n - 1
