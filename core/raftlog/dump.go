@@ -35,7 +35,7 @@ var ErrNotInUse = errors.New("the file is preallocated for later use and contain
 
 // Dump shows the records of one file up to its end, which is the first that does not follow from the one before. The file may be in use.
 // It returns ErrDamaged if a later record of the file shows that an invalid part had been synced. Whether the file's
-// last write is torn or damaged, only the whole log tells (FORMAT.md, recovery).
+// last write is torn or damaged, only the whole log shows (FORMAT.md, recovery).
 func Dump(fsys vfs.FS, path string, show func(DumpRecord) error) error {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -80,7 +80,7 @@ func Dump(fsys vfs.FS, path string, show func(DumpRecord) error) error {
 	}
 }
 
-// withoutHeader tells a spare file from one whose header is damaged.
+// withoutHeader distinguishes a spare file from one whose header is damaged.
 func withoutHeader(w *window, path string) error {
 	life, _ := parseFileName(filepath.Base(path))
 	first, _, err := w.record(fileHeaderBytes, life)

@@ -28,7 +28,7 @@ func TestKindIsDetectedInAllEncodings(t *testing.T) {
 		// A mappings file also has a setting "devices".
 		{"gateway.yaml", "devices:\n  publish: [a]\n", "edge"},
 		{"site.yaml", "devices:\n  publish: [a]\n", "edge"},
-		// Only the name tells these apart.
+		// Only the name distinguishes these.
 		{"north-gateway.yaml", "log: {level: info}\n", "edge"},
 		{"bridge-2.yaml", "log: {level: info}\n", "bridge"},
 		{"mappings.yaml", "# None yet.\n", "mappings"},
