@@ -40,6 +40,18 @@ func (g *Group) hasten() {
 	}
 }
 
+// awaitNextPreVote waits and returns true if a refused pre-vote should be repeated. Busy machines differ in patience,
+// so a voter may give up the leader just after it refused, and the library would ask again only after seconds.
+func (r *replica) awaitNextPreVote(a *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse, began time.Time) bool {
+	// A voter that has compared the logs responds with the request's term.
+	keepsLeader := !resp.Granted && resp.Term < a.Term
+	if !keepsLeader || !r.g.strained() || time.Since(began) > strainHeartbeats*r.g.heartbeat {
+		return false
+	}
+	wait.Sleep(r.g.ctx, momentFor(r.g.heartbeat))
+	return r.g.ctx.Err() == nil && r.raft.State() == raft.Candidate && r.raft.CurrentTerm() < a.Term
+}
+
 // overdue tells whether this replica follows a leader that it has not heard for an election timeout.
 func (r *replica) overdue() bool {
 	leader, _ := r.raft.LeaderWithID()

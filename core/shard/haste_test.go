@@ -105,3 +105,37 @@ func TestYieldOutlivesNoClock(t *testing.T) {
 		t.Fatal("a candidate waits for a time that was before the clock was set back")
 	}
 }
+
+// On busy machines, the first candidate may ask a replica that still waits for the leader. The election follows as
+// soon as that wait ends, whatever the timers of both replicas are.
+func TestElectionFollowsTheLongestPatience(t *testing.T) {
+	for strain := 400 * time.Millisecond; strain <= strainMax; strain += 20 * time.Millisecond {
+		t.Run(strain.String(), func(t *testing.T) {
+			simulated(t, func(t *testing.T) error { return electionUnderStrain(t, strain) })
+		})
+	}
+}
+
+func electionUnderStrain(t *testing.T, strain time.Duration) error {
+	t.Helper()
+	c := newCluster(t, 3, nil)
+	defer c.close()
+	old := c.followedLeader()
+	others := c.others(old.id)
+	first := c.nodes[others[0]]
+	second := c.nodes[others[1]]
+	first.node.strain.felt(strain)
+	second.node.strain.felt(strainMax)
+	time.Sleep(2 * Moment) // a heartbeat restarts the timers
+	c.partition(old.id, true)
+	time.Sleep(second.group.patience())
+	c.until("one replica gives up the leader", func() bool {
+		return first.group.raft().State() != raft.Follower || second.group.raft().State() != raft.Follower
+	})
+	began := time.Now()
+	c.leader(others...)
+	if took := time.Since(began); took > Moment+yieldFor {
+		return fmt.Errorf("the election took %v", took)
+	}
+	return nil
+}

@@ -238,7 +238,12 @@ func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, a *r
 	if err := t.g.yields(a); err != nil {
 		return err
 	}
-	return t.answered(id, redial(func() error { return t.quick.RequestPreVote(id, to, a, resp) }))
+	for began := time.Now(); ; {
+		err := t.answered(id, redial(func() error { return t.quick.RequestPreVote(id, to, a, resp) }))
+		if err != nil || !t.replica.awaitNextPreVote(a, resp, began) {
+			return err
+		}
+	}
 }
 
 // TimeoutNow implements raft.Transport.
