@@ -123,15 +123,20 @@ func (c *userChange) make(ctx context.Context, b *Broker) {
 	}
 }
 
-// alterCredentials makes a change of users. The first one gives the cluster its login secret.
+// alterCredentials makes a change of users.
 func (b *Broker) alterCredentials(ctx context.Context, c *meta.AlterCredentials) ([]*kcode.Refusal, error) {
+	res, err := b.ctl.Submit(ctx, b.withLoginSecret(c))
+	return res.Errors, controller.OneError(res, err)
+}
+
+// withLoginSecret adds a login secret to c if the cluster has none.
+func (b *Broker) withLoginSecret(c *meta.AlterCredentials) *meta.AlterCredentials {
 	if b.ctl.Image().LoginSecret() == nil {
 		secret := make([]byte, loginSecretBytes)
 		_, _ = rand.Read(secret) // never fails
 		c.Put = append(c.Put, meta.NewLoginSecret(secret))
 	}
-	res, err := b.ctl.Submit(ctx, c)
-	return res.Errors, controller.OneError(res, err)
+	return c
 }
 
 const loginSecretBytes = 32

@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -115,6 +117,30 @@ func TestFirstUser(t *testing.T) {
 	if err := c.clientOf(0, passwords("admin", "second")[0]).Ping(testContext(t)); err != nil {
 		t.Errorf("a restart has changed the password: %v", err)
 	}
+}
+
+// Each node of a new cluster tries to create the first user. A second write would end the logins of the first.
+func TestFirstUserIsCreatedOnce(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c := startLogins(t, 3, func(*testNode) {})
+		var nodes sync.WaitGroup
+		for _, n := range c.nodes {
+			nodes.Go(func() {
+				first := FirstUser{Name: fmt.Sprint("admin-", n.id), Password: "first"}
+				if err := (&users{b: n.broker}).add(testContext(t), first); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		nodes.Wait()
+		names := map[string]bool{}
+		for credential := range c.nodes[0].ctl.Image().Credentials() {
+			names[credential.User] = true
+		}
+		if len(names) != 1 {
+			t.Errorf("got the users %v, want one", names)
+		}
+	})
 }
 
 func TestUsersAreRefused(t *testing.T) {

@@ -81,7 +81,6 @@ func (u *users) makeFirst(ctx context.Context) {
 	for ctx.Err() == nil && !hasUsers(u.b.ctl.Image()) {
 		if u.b.ctl.Image().Level() >= meta.LevelIdentities {
 			if err := u.add(ctx, first); err == nil {
-				u.b.log.Info("created the first user", "user", first.Name)
 				return
 			} else if ctx.Err() == nil {
 				u.b.log.Error("cannot create the cluster's first SASL user yet, retrying",
@@ -111,7 +110,7 @@ func (b *Broker) awaitFirstUser(ctx context.Context) {
 }
 
 func (u *users) add(ctx context.Context, first FirstUser) error {
-	// What this node knows may be old: a user that was given another password must keep it.
+	// This node's image may be old, and a leader of release 0.5 or earlier rejects CreateFirstUser.
 	if err := u.b.ctl.CatchUp(ctx); err != nil || hasUsers(u.b.ctl.Image()) {
 		return err
 	}
@@ -119,11 +118,9 @@ func (u *users) add(ctx context.Context, first FirstUser) error {
 	if err != nil {
 		return err
 	}
-	errs, err := u.b.alterCredentials(ctx, &meta.AlterCredentials{Put: credentials})
-	for _, refused := range errs {
-		if err == nil && refused != nil {
-			err = refused
-		}
+	created, err := u.b.ctl.CreateFirstUser(ctx, u.b.withLoginSecret(&meta.AlterCredentials{Put: credentials}))
+	if created {
+		u.b.log.Info("created the first user", "user", first.Name)
 	}
 	return err
 }

@@ -45,6 +45,7 @@ var commands = indexCommands(
 
 	planned(60, 60, (*execution).entry, everyNode),
 	planned(61, 61, (*execution).finalize, everyNode),
+	planned(62, 62, (*execution).createFirstUser, everyNode),
 )
 
 // commandSpec is one line of the table.
