@@ -42,7 +42,9 @@ func (g *Group) hasten() {
 
 // awaitNextPreVote waits and returns true if a refused pre-vote should be repeated. Busy machines differ in patience,
 // so a voter may give up the leader just after it refused, and the library would ask again only after seconds.
-func (r *replica) awaitNextPreVote(a *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse, began time.Time) bool {
+func (r *replica) awaitNextPreVote(
+	a *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse, began time.Time,
+) bool {
 	// A voter that has compared the logs responds with the request's term.
 	keepsLeader := !resp.Granted && resp.Term < a.Term
 	if !keepsLeader || !r.g.strained() || time.Since(began) > strainHeartbeats*r.g.heartbeat {
