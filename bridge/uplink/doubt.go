@@ -36,6 +36,8 @@ type asked struct {
 	leader int32
 	doubts []batchPlan // in the order in which they were sent
 	from   int64       // the log was at least so long when the last batch before them was answered
+	// rejected is set if the cluster has rejected the sequences. The log may then have lost and regained its length.
+	rejected bool
 
 	end     int64 // how long the log is now
 	arrived int   // so many of doubts are there
@@ -56,7 +58,7 @@ type logs interface {
 
 // question is what has to be asked about p before anything is sent to it.
 func question(p *partition) asked {
-	a := asked{p: p, id: p.id, leader: p.leader, from: p.end, last: -1}
+	a := asked{p: p, id: p.id, leader: p.leader, from: p.end, rejected: p.unknown, last: -1}
 	for _, b := range p.queue {
 		if b.again {
 			a.doubts = append(a.doubts, b.plan)
@@ -92,13 +94,18 @@ func (a *asked) look(ctx context.Context, c logs) error {
 	if end < a.from { // the log has lost its end, so the batches can be anywhere
 		a.from = 0
 	}
-	if len(a.doubts) == 0 || end <= a.from {
+	grown := end > a.from
+	if len(a.doubts) == 0 || end == 0 || (!grown && !a.rejected) {
 		a.certain = true
 		return nil
 	}
 	err = a.lookAtProducers(ctx, c, epoch)
 	if err != nil && !errors.Is(err, errNotTold) {
 		return err
+	}
+	if !grown { // there is nothing new to read
+		a.certain = err == nil
+		return nil
 	}
 	if a.certain || errors.Is(err, kerr.TopicAuthorizationFailed) { // then it may not read the log either
 		return nil
@@ -288,7 +295,7 @@ func (a asked) apply(u *Uplink) error {
 	}
 	old, unsure := 0, false
 	for _, b := range p.queue {
-		if b.doubt && !a.certain { // each time that it is sent nevertheless may be one more time
+		if (b.doubt || (a.rejected && b.again)) && !a.certain { // each time that it is sent nevertheless may be one more time
 			b.unsure, b.told = true, false
 		}
 		b.doubt = false

@@ -71,6 +71,31 @@ func TestRefilledLogCountsItsDuplicate(t *testing.T) {
 	}
 }
 
+// A batch whose response is lost can bring the log back to the length that the gateway has on disk.
+func TestRefilledLogIsRecognisedAfterACrash(t *testing.T) {
+	at := target{"mqtt", partitionOf([]byte("a"), 0, 2)}
+	for _, mayRead := range []bool{true, false} {
+		w := newWorld(t)
+		w.remotes.at(at).secretive = !mayRead
+		b := newBox(t, w)
+		b.forward(1)
+		for _, key := range []string{"a", "b"} {
+			b.put(message{"mqtt", key, fmt.Sprint(b.next)})
+			b.next++
+			b.cut()
+		}
+		b.step(b.busy()[0], false)
+		w.rollBack(at, 0)
+		b.step(b.busy()[0], true)
+		b.fs = b.fs.CrashClone(nil)
+		b.open(t)
+		w.finish()
+		if (w.counted == 0) != mayRead {
+			t.Errorf("may read: %t; %d counted as possible duplicates", mayRead, w.counted)
+		}
+	}
+}
+
 // Whenever the cluster loses the end of a partition, nothing else is lost, and each duplicate is counted.
 func TestWalkWithRollback(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
