@@ -47,6 +47,11 @@ func (r *replica) turnToRelieve() (term uint64, turn int) {
 	if n, known := image.Node(leader); !led || !known || !n.Fenced || s == nil || r.h.Groups().Gone(leader) {
 		return term, 0
 	}
-	able := slices.DeleteFunc(slices.Clone(s.Voters), func(v meta.Server) bool { return !r.usable(v) })
-	return term, slices.Index(able, r.h.Server()) + 1
+	return term, slices.Index(relievers(s, r.usable), r.h.Server()) + 1
+}
+
+// relievers returns the servers that may replace a fenced leader, in order. Those that are leaving the shard count,
+// because that leader cannot learn of a reassignment: they may be its only followers.
+func relievers(s *meta.Shard, usable func(meta.Server) bool) []meta.Server {
+	return slices.DeleteFunc(slices.Concat(s.Voters, s.Leaving), func(v meta.Server) bool { return !usable(v) })
 }

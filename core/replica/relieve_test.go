@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"net"
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -20,6 +21,16 @@ func (c deafConn) Read(b []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	return n, err
+}
+
+// Node 2 leads and is cut off from the controller on node 3. Node 1 is being drained, and node 4 is no member yet.
+func TestLeavingReplicaRelievesLast(t *testing.T) {
+	s := &meta.Shard{Voters: []meta.Server{{Node: 2}, {Node: 3}, {Node: 4}}, Leaving: []meta.Server{{Node: 1}}}
+	got := relievers(s, func(v meta.Server) bool { return v.Node != 2 })
+	want := []meta.Server{{Node: 3}, {Node: 4}, {Node: 1}}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 // Node 3 answers no ping, and its replicas go on as before.
