@@ -28,6 +28,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/parquet-go/parquet-go"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sys/unix"
 
 	"sluice/bridge/connect"
 	"sluice/cmd/internal/connectors"
@@ -79,13 +80,13 @@ func fileSink(format string) func(*testing.T) sinkUnderTest {
 			faults: map[string]func() func(){
 				"denied": readOnly(t, dir),
 				"down": func() func() { // a link to a volume that is not mounted
-					noError(t, os.Rename(dir, dir+".away"), os.Symlink(dir+".missing/out", dir))
-					return func() { noError(t, os.Remove(dir), os.Rename(dir+".away", dir)) }
+					noError(t, os.Symlink(dir+".missing/out", dir+".away"), swapPaths(dir, dir+".away"))
+					return func() { noError(t, swapPaths(dir, dir+".away"), os.Remove(dir+".away")) }
 				},
 			},
 			snapshot: func() func() {
 				noError(t, os.CopyFS(dir+".snapshot", os.DirFS(dir)))
-				return func() { noError(t, os.Rename(dir, dir+".lost"), os.Rename(dir+".snapshot", dir)) }
+				return func() { noError(t, swapPaths(dir, dir+".snapshot")) }
 			},
 		}
 		if format == "jsonl" {
@@ -93,6 +94,11 @@ func fileSink(format string) func(*testing.T) sinkUnderTest {
 		}
 		return s
 	}
+}
+
+// swapPaths is atomic, because a running connector would create its directory between two renames.
+func swapPaths(a, b string) error {
+	return unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE)
 }
 
 func readOnly(t *testing.T, dir string) func() func() {
