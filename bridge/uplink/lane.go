@@ -156,6 +156,9 @@ func (l *lane) cutOne() (*round, error) {
 		return nil, err
 	}
 	p, err := plan(s, l.roundID+1, u.o.DeadLetter, l, batchBytes)
+	if err == nil && !u.o.FormatFinal() {
+		p, err = l.aligned(s, p)
+	}
 	if err != nil {
 		return nil, err
 	}
