@@ -33,6 +33,7 @@ func (b *Bridge) openAlerts() error {
 	s, err := stream.Open(stream.Options{
 		Brokers: c.Core, KgoOptions: b.kafka, Rules: b.program.Rules, Mappings: b.mappings, Feed: b.feed,
 		Registry: b.devices, Inspector: b.state.Inspector, GroupLimit: c.Devices.AlertGroups,
+		Dir: c.Data, FS: b.program.Machine.FS,
 		Facts:        b.facts,
 		Current:      b.live.EachValue,
 		Logger:       b.loggerFor("alerts"),

@@ -74,9 +74,11 @@ func (w *worker) beginningOf(r *rule) int64 {
 	if w.behind > 0 {
 		return w.engine.now
 	}
-	began := w.s.rules.setAt()
+	began := w.started // if the rule has just been removed
 	if r.Stored != nil {
 		began = r.Stored.Edited
+	} else if edit, ok := w.s.edits.current()[r.Name]; ok {
+		began = time.UnixMilli(edit.Time)
 	}
 	return min(max(began.UnixMilli(), w.started.Add(-startDelayMax).UnixMilli()), w.started.UnixMilli())
 }

@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"slices"
 	"sync"
-	"time"
 )
 
 // errRulesChanged ends the workers of a partition, which save their state and start again with the new rules.
@@ -16,18 +15,11 @@ var errRulesChanged = errors.New("the rules have changed")
 type ruleSet struct {
 	mu      sync.Mutex
 	rules   []Rule        // never modified, only replaced
-	since   time.Time     // when rules last changed
 	changed chan struct{} // closed when rules is replaced
 }
 
 func newRuleSet(rules []Rule) *ruleSet {
-	return &ruleSet{rules: rules, since: time.Now(), changed: make(chan struct{})}
-}
-
-func (s *ruleSet) setAt() time.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.since
+	return &ruleSet{rules: rules, changed: make(chan struct{})}
 }
 
 func (s *ruleSet) get() []Rule {
@@ -45,9 +37,6 @@ func (s *ruleSet) set(rules []Rule) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.changed)
-	if !reflect.DeepEqual(s.rules, rules) {
-		s.since = time.Now()
-	}
 	s.rules, s.changed = slices.Clone(rules), make(chan struct{})
 }
 

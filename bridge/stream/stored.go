@@ -65,6 +65,9 @@ func (s *Stream) SetStoredRules(rules []Rule) {
 func (s *Stream) setRules(of *evaluator, rules []Rule) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !of.stored {
+		s.edits.update(rules)
+	}
 	of.rules.set(rules)
 	all := slices.Concat(s.fromFiles.rules.get(), s.fromCluster.rules.get())
 	s.mu.rules = slices.DeleteFunc(all, func(r Rule) bool { return r.suspended() })

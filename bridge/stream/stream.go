@@ -30,6 +30,7 @@ import (
 	"sluice/core/inventory"
 	"sluice/core/payload"
 	"sluice/core/payload/decode"
+	"sluice/core/vfs"
 )
 
 // Group is the consumer group in which bridges share the work.
@@ -66,6 +67,10 @@ type Options struct {
 	GroupLimit int
 	// RefreshRules, if set, is called before rules are first evaluated. It brings SetRules and SetStoredRules up to date.
 	RefreshRules func(context.Context)
+	// Dir, if set, keeps the times at which Rules were edited across restarts.
+	Dir string
+	// FS is the file system of Dir. Nil means that of the operating system.
+	FS vfs.FS
 }
 
 // Stream judges readings. Open it, then Run it.
@@ -76,6 +81,7 @@ type Stream struct {
 	set     *metrics.Set
 	changes *metrics.Counter
 	events  *position.Log
+	edits   *ruleEdits
 	read    atomic.Bool // the book has reached the end of its topic
 	pulse   pulse
 	mu      struct {
@@ -97,7 +103,7 @@ func Open(o Options) (*Stream, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	o.Registry = cmp.Or(o.Registry, inventory.Of(o.Mappings.Decoder()))
-	s := &Stream{o: o, book: NewBook(), set: metrics.NewSet()}
+	s := &Stream{o: o, book: NewBook(), set: metrics.NewSet(), edits: openRuleEdits(&o)}
 	s.fromFiles = &evaluator{Stream: s, groupID: Group, rules: newRuleSet(o.Rules)}
 	s.fromCluster = &evaluator{Stream: s, stored: true, groupID: StoredGroup, prefix: storedPrefix, rules: newRuleSet(nil)}
 	s.mu.rules = o.Rules
@@ -144,6 +150,7 @@ func (s *Stream) Run(ctx context.Context) error {
 	g.Go(func() error { return s.fromFiles.evaluate(ctx) })
 	g.Go(func() error { return s.fromCluster.evaluate(ctx) })
 	g.Go(func() error { s.renewSilences(ctx); return nil })
+	g.Go(func() error { s.edits.run(ctx, s.fromFiles.rules); return nil })
 	g.Go(func() error { s.pulse.run(ctx); return nil })
 	return g.Wait()
 }

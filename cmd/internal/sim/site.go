@@ -94,6 +94,9 @@ func (w *world) runSite() {
 		workers.Go(func() { l.run(working) })
 	}
 	faults := w.newInjector()
+	if s.settings.faults > 0 && s.chance(0.25) {
+		s.interruptFirstStart(faults)
+	}
 	s.inject(faults, s.faultKinds())
 	if w.failed() {
 		return

@@ -23,8 +23,6 @@ type boilers struct {
 	s      *site
 	client *kgo.Client
 	sent   map[string][]*reading // by device, in the order of time
-	// applied is a time by which the bridges, which start with the workload, have applied the rule.
-	applied int64
 }
 
 func newBoilers(s *site) workload { return &boilers{s: s, sent: map[string][]*reading{}} }
@@ -40,7 +38,6 @@ func (b *boilers) setup(context.Context) error {
 
 func (b *boilers) run(ctx context.Context) {
 	s, high := b.s, map[string]bool{}
-	b.applied = time.Now().Add(time.Second).UnixMilli()
 	var backlog []func()
 	for late := pick(s.world, 0, 0.2); wait.Sleep(ctx, s.between(10*time.Millisecond, 2*time.Second)); {
 		r := s.newReading(fmt.Sprint("plant/boiler-", s.rand.IntN(3)), "pressure", time.Now())
@@ -111,10 +108,14 @@ func (b *boilers) reported(ctx context.Context) (map[breach]int, error) {
 
 // sinceApplied cuts off the time before the rule applied, because a new rule reports a breach only from then on.
 func (b *boilers) sinceApplied(alerts map[breach]int) map[breach]int {
+	var applied int64
+	for _, bridge := range b.s.bridges {
+		applied = max(applied, bridge.rulesApplied.UnixMilli())
+	}
 	cut := map[breach]int{}
 	for a, n := range alerts {
-		if a.end == 0 || a.end > b.applied {
-			a.since = max(a.since, b.applied)
+		if a.end == 0 || a.end > applied {
+			a.since = max(a.since, applied)
 			cut[a] += n
 		}
 	}
@@ -139,11 +140,11 @@ func (b *boilers) verify(ctx context.Context) error {
 	if err := b.client.Flush(ctx); err != nil {
 		return err
 	}
-	want := b.sinceApplied(b.model())
-	b.s.result.Counts["alerts"] += len(want)
+	b.s.result.Counts["alerts"] += len(b.sinceApplied(b.model()))
 	return eventually(ctx, func() error {
 		have, err := b.reported(ctx)
 		have = b.sinceApplied(have)
+		want := b.sinceApplied(b.model())
 		for _, a := range slices.Concat(slices.Collect(maps.Keys(want)), slices.Collect(maps.Keys(have))) {
 			if err == nil && have[a] != want[a] && a.since > b.settled(a.device) {
 				err = fmt.Errorf("the alert %+v was reported %d times instead of %d", a, have[a], want[a])

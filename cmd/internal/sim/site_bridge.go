@@ -31,6 +31,9 @@ type bridgeMachine struct {
 	// is in the tables' metadata, so it must be the same in each run.
 	dir    string
 	client *http.Client
+	// rulesApplied is when the bridge first became ready. A later start replaces it only if the disk did not work then.
+	rulesApplied time.Time
+	rulesSaved   bool
 }
 
 func (s *site) addBridge() {
@@ -78,7 +81,13 @@ func (b *bridgeMachine) run(ctx context.Context, c bridge.Config, o bridge.Optio
 	for _, c := range assembled.Components() {
 		p.Add(proc.Part{Name: c.Name, Why: c.Purpose, Run: c.Run})
 	}
-	return p.Run(ctx, func() { b.ready = true })
+	return p.Run(ctx, func() {
+		b.ready = true
+		if !b.rulesSaved {
+			b.rulesApplied = time.Now()
+			b.rulesSaved = !b.disk.troubled
+		}
+	})
 }
 
 // administrator is the name and the password of the only user.

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"sluice/cmd/internal/sim/report"
 )
 
 // siteFaults are those of faultKinds that need no second node.
@@ -49,6 +51,19 @@ func (s *site) faultKinds() []faultKind {
 		}
 	}
 	return kinds
+}
+
+// interruptFirstStart kills the bridges at about the time of their first writes, which a random fault rarely meets.
+func (s *site) interruptFirstStart(in *injector) {
+	kill := faultKind{name: "kill", inject: (*fault).kill}
+	if only := report.Names(s.scenario.Faults); len(only) > 0 && !slices.Contains(only, kill.name) {
+		return
+	}
+	time.Sleep(s.between(0, time.Second))
+	for _, b := range s.bridges {
+		s.result.Faults[kill.name]++
+		in.begin(kill, b.machine, in.chooseDuration())
+	}
 }
 
 // damage flips a bit in a file of the history, or truncates, zeroes or removes the file.
