@@ -45,7 +45,7 @@ func runs(t *testing.T, args ...string) *running {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	read, write := io.Pipe()
-	r := &running{t: t, lines: make(chan string, 1000), stop: stop, ended: make(chan result, 1), errs: new(lockedBuffer)}
+	r := &running{t: t, lines: make(chan string, 1000), stop: stop, ended: make(chan result, 1), errs: logOf(t, args)}
 	go func() {
 		code := run(ctx, args, streams{strings.NewReader(""), write, r.errs})
 		write.Close()

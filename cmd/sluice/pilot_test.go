@@ -25,17 +25,17 @@ func pilotCommands(page string) (commands []string) {
 func background(t *testing.T, args []string) (awaitReady func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	out, in := io.Pipe()
-	var log strings.Builder
+	log := logOf(t, args)
 	done := make(chan int, 1)
 	go func() {
-		done <- run(ctx, args, streams{strings.NewReader(""), in, &log})
+		done <- run(ctx, args, streams{strings.NewReader(""), in, log})
 		_ = in.Close()
 	}()
 	t.Cleanup(func() {
 		cancel()
 		_ = out.Close()
 		if code := <-done; code != 0 {
-			t.Errorf("sluice %v: exit code %d: %s", args, code, &log)
+			t.Errorf("sluice %v: exit code %d", args, code)
 		}
 	})
 	return func() {

@@ -119,7 +119,7 @@ func startUnready(t *testing.T, args ...string) *process {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	read, write := io.Pipe()
-	p := &process{t: t, cancel: cancel, done: make(chan int, 1), errs: new(lockedBuffer)}
+	p := &process{t: t, cancel: cancel, done: make(chan int, 1), errs: logOf(t, args)}
 	go func() {
 		code := run(ctx, args, streams{strings.NewReader(""), write, p.errs})
 		write.Close()
@@ -134,15 +134,21 @@ func startUnready(t *testing.T, args ...string) *process {
 	}
 	p.line = strings.TrimSpace(string(buf[:n]))
 	go io.Copy(io.Discard, read)
+	t.Cleanup(p.stop)
+	return p
+}
+
+// logOf returns a buffer for the log of a command, which is printed if the test fails.
+func logOf(t *testing.T, args []string) *lockedBuffer {
+	buffer := new(lockedBuffer)
 	t.Cleanup(func() {
-		p.stop()
 		if t.Failed() {
-			const logBytes = 8 << 10
-			log := p.errs.String()
+			const logBytes = 32 << 10
+			log := buffer.String()
 			t.Logf("the log of sluice %s ends:\n%s", strings.Join(args, " "), log[max(0, len(log)-logBytes):])
 		}
 	})
-	return p
+	return buffer
 }
 
 // stop ends the process and checks that it ended cleanly.

@@ -138,9 +138,9 @@ func insistsTooEarly(t *testing.T, args ...string) {
 	door := "127.0.0.1:" + freePort(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan int, 1)
-	go func() {
-		done <- run(ctx, append([]string{"core", "--kafka", "127.0.0.1:0", "--http", door}, args...), streams{strings.NewReader(""), io.Discard, io.Discard})
-	}()
+	args = append([]string{"core", "--kafka", "127.0.0.1:0", "--http", door}, args...)
+	log := logOf(t, args)
+	go func() { done <- run(ctx, args, streams{strings.NewReader(""), io.Discard, log}) }()
 	defer func() { cancel(); <-done }()
 	said := ""
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
