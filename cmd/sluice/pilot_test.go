@@ -3,12 +3,13 @@ package main
 import (
 	"bufio"
 	"context"
-	"io"
+	"errors"
 	"os"
 	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -22,20 +23,25 @@ func pilotCommands(page string) (commands []string) {
 }
 
 // background starts a server without waiting for it, as & does. The function that it returns waits until it is ready.
+// It is a process of its own: on a busy machine, five servers cannot work with the CPU share of one process.
 func background(t *testing.T, args []string) (awaitReady func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	out, in := io.Pipe()
-	log := logOf(t, args)
-	done := make(chan int, 1)
-	go func() {
-		done <- run(ctx, args, streams{strings.NewReader(""), in, log})
-		_ = in.Close()
-	}()
+	program, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := exec.CommandContext(context.Background(), program, args...)
+	server.Env = append(os.Environ(), asSluice+"=1")
+	server.Stderr = logOf(t, args)
+	out, err := server.StdoutPipe()
+	if err == nil {
+		err = server.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() {
-		cancel()
-		_ = out.Close()
-		if code := <-done; code != 0 {
-			t.Errorf("sluice %v: exit code %d", args, code)
+		if err := errors.Join(server.Process.Signal(syscall.SIGTERM), server.Wait()); err != nil {
+			t.Errorf("sluice %v: %v", args, err)
 		}
 	})
 	return func() {
