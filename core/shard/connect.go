@@ -38,9 +38,9 @@ func (n *Node) serve(raw net.Conn) {
 	fn(n.ctx, from.Node, c)
 }
 
-// welcome reads and answers the preface, within prefaceTimeout.
+// welcome reads and answers the preface, within prefaceTimeout and handshakeSlack.
 func (n *Node) welcome(c net.Conn) (p preface, g *Group, fn Handler, err error) {
-	if err = c.SetDeadline(time.Now().Add(prefaceTimeout)); err != nil {
+	if err = c.SetDeadline(time.Now().Add(prefaceTimeout + n.handshakeSlack())); err != nil {
 		return p, nil, nil, fmt.Errorf("set deadline: %w", err)
 	}
 	p, version, err := readPreface(c)
@@ -156,7 +156,7 @@ func (n *Node) dial(ctx context.Context, addrs []string, p preface) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, prefaceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, prefaceTimeout+n.handshakeSlack())
 	defer cancel()
 	if len(addrs) == 1 {
 		return n.dialAddr(ctx, addrs[0], addrs, p.kind, hello)
@@ -229,7 +229,9 @@ func (n *Node) dialAddr(ctx context.Context, addr string, all []string, kind str
 }
 
 func (n *Node) connect(ctx context.Context, addr string, all []string) (net.Conn, error) {
-	c, err := n.o.Dial(ctx, "tcp", addr)
+	reaching, cancel := context.WithTimeout(ctx, prefaceTimeout) // an unreachable host gets no handshakeSlack
+	defer cancel()
+	c, err := n.o.Dial(reaching, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}

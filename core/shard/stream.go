@@ -123,7 +123,8 @@ func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 }
 
 func (s *stream) dial(kind string, to raft.ServerAddress, timeout time.Duration, entries bool) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), min(timeout+s.node.slack(), prefaceTimeout))
+	timeout = min(timeout+s.node.slack(), prefaceTimeout) + s.node.handshakeSlack()
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	stop := context.AfterFunc(s.node.ctx, cancel)
 	defer stop()

@@ -42,6 +42,8 @@ type transport struct {
 	owing sync.Mutex
 	owed  map[raft.ServerID]*owed // heartbeats whose answers are late
 
+	preVotes sync.Map // the ids of the servers whose response to a pre-vote is pending
+
 	receiving sync.Mutex // one checkpoint is received at a time
 
 	pipelines struct {
@@ -238,6 +240,11 @@ func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, a *r
 	if err := t.g.yields(a); err != nil {
 		return err
 	}
+	end, err := t.beginPreVote(id)
+	if err != nil {
+		return err
+	}
+	defer end()
 	for began := time.Now(); ; {
 		err := t.answered(id, redial(func() error { return t.quick.RequestPreVote(id, to, a, resp) }))
 		if err != nil || !t.replica.awaitNextPreVote(a, resp, began) {
