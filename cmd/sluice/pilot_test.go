@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"regexp"
@@ -23,8 +24,27 @@ func pilotCommands(page string) (commands []string) {
 }
 
 // background starts a server without waiting for it, as & does. The function that it returns waits until it is ready.
-// It is a process of its own: on a busy machine, five servers cannot work with the CPU share of one process.
 func background(t *testing.T, args []string) (awaitReady func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	out, in := io.Pipe()
+	log := logOf(t, args)
+	done := make(chan int, 1)
+	go func() {
+		done <- run(ctx, args, streams{strings.NewReader(""), in, log})
+		_ = in.Close()
+	}()
+	t.Cleanup(func() {
+		cancel()
+		_ = out.Close()
+		if code := <-done; code != 0 {
+			t.Errorf("sluice %v: exit code %d", args, code)
+		}
+	})
+	return func() { awaitFirstLine(t, out, args) }
+}
+
+// spawn is background with a real process. On a busy machine, a whole site cannot work with the CPU share of one.
+func spawn(t *testing.T, args []string) (awaitReady func()) {
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -44,10 +64,12 @@ func background(t *testing.T, args []string) (awaitReady func()) {
 			t.Errorf("sluice %v: %v", args, err)
 		}
 	})
-	return func() {
-		if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
-			t.Fatalf("sluice %v did not start", args)
-		}
+	return func() { awaitFirstLine(t, out, args) }
+}
+
+func awaitFirstLine(t *testing.T, out io.Reader, args []string) {
+	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
+		t.Fatalf("sluice %v did not start", args)
 	}
 }
 
@@ -71,7 +93,7 @@ func TestSecurePilotTutorial(t *testing.T) {
 		command, output, _ := strings.Cut(command, " >")
 		args := argsOf(command)
 		if isServer {
-			starting = append(starting, background(t, args))
+			starting = append(starting, spawn(t, args))
 			continue
 		}
 		for ; len(starting) > 0; starting = starting[1:] {
