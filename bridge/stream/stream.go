@@ -246,7 +246,7 @@ func (s *evaluator) share(ctx context.Context) error {
 	return nil
 }
 
-// shifts are the partitions of StateTopic that this bridge has.
+// shifts are the partitions of StateTopic that this bridge has, or has had.
 type shifts struct {
 	s    *evaluator
 	ctx  context.Context // that of Run: callbacks of the group start what lives until then
@@ -275,17 +275,17 @@ func (w *shifts) all() []int32 {
 	return slices.Collect(maps.Keys(w.stop))
 }
 
-// end returns when the state is saved, so that the next bridge finds it.
+// end returns when the state is saved, so that the next bridge finds it. A partition may be ended repeatedly. The lock
+// is released before the wait, because simulated time stops while a second caller waits for a mutex.
 func (w *shifts) end(partitions []int32, why error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	var ending sync.WaitGroup
+	w.mu.Lock()
 	for _, p := range partitions {
 		if stop := w.stop[p]; stop != nil {
 			ending.Go(func() { stop(why) })
-			delete(w.stop, p)
 		}
 	}
+	w.mu.Unlock()
 	ending.Wait()
 }
 

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -173,4 +174,18 @@ func TestAlertsOfRemovedRulesEnd(t *testing.T) {
 	if over[0].Reason != ReasonRemoved {
 		t.Errorf("it ended as %+v", over[0])
 	}
+}
+
+// A bridge can lose its partitions while it is stopping.
+func TestEachEndOfAShiftWaitsForTheSave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		saved := time.Now().Add(stopTimeout)
+		work := &shifts{stop: map[int32]func(error){0: func(error) { time.Sleep(time.Until(saved)) }}}
+		go work.end(work.all(), nil)
+		synctest.Wait()
+		work.end([]int32{0}, errLost)
+		if early := time.Until(saved); early > 0 {
+			t.Errorf("the second end returned %v before the state was saved", early)
+		}
+	})
 }
