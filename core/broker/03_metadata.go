@@ -289,7 +289,7 @@ func (b *Broker) view(image *meta.Image, p *meta.Partition) partitionView {
 // reachable tells whether clients can be sent to a node.
 func (b *Broker) reachable(image *meta.Image, id meta.NodeID) bool {
 	n, ok := image.Node(id)
-	return ok && (!n.Fenced || id == b.self())
+	return ok && (!n.Fenced || id == b.self()) && !b.ctl.Groups().GaveUp(n.Server())
 }
 
 // controllerID returns a node that takes administrative requests: the metadata's leader, or this node, which passes them on.

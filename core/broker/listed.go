@@ -13,7 +13,7 @@ import (
 func (b *Broker) listedNodes(image *meta.Image) []meta.Node {
 	var live, others []meta.Node
 	for _, n := range image.Nodes() {
-		if b.ctl.Groups().Gone(n.ID) {
+		if b.ctl.Groups().Gone(n.ID) || b.ctl.Groups().GaveUp(n.Server()) {
 			continue
 		}
 		if !n.Fenced {

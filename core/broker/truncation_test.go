@@ -103,6 +103,10 @@ func testGroupsSkipNothingAfterRescue(t *testing.T) {
 		}
 		return true
 	})
+	// The survivor stops first, so that it does not learn of the others' end, as in a real loss.
+	if err := n.stop(); err != nil {
+		t.Fatal(err)
+	}
 	c.stop()
 	if _, _, err := controller.Survivors(n.fs, n.dir, []meta.NodeID{2, 3}, true); err != nil {
 		t.Fatal(err)

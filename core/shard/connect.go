@@ -124,13 +124,19 @@ func (n *Node) dialRaft(ctx context.Context, shard meta.ShardID, to raft.ServerA
 	return n.dialServer(ctx, preface{shard: shard, kind: kindRaft}, to)
 }
 
+// GaveUp reports whether a rescue of this node declared a server lost. Such a server is never dialled, so Gone does
+// not notice its end.
+func (n *Node) GaveUp(s meta.Server) bool {
+	return len(n.o.GivenUp) > 0 && slices.Contains(n.o.GivenUp, s.String()) // no allocation without a rescue
+}
+
 // dialServer connects to one incarnation of a node.
 func (n *Node) dialServer(ctx context.Context, p preface, to raft.ServerAddress) (net.Conn, error) {
 	server, ok := parseServer(string(to))
 	if !ok {
 		return nil, fmt.Errorf("dial server %q: invalid server id", to)
 	}
-	if slices.Contains(n.o.GivenUp, string(to)) {
+	if n.GaveUp(server) {
 		return nil, fmt.Errorf("dial server %q: %w", to, errGivenUp)
 	}
 	addrs := n.o.Resolve(server.Node)
