@@ -64,6 +64,8 @@ check_go() {
   local status=0 untagged
   .ci/tool.sh "$golangci" golangci-lint
   export GOGC=${GOGC:-300} GOMEMLIMIT=${GOMEMLIMIT:-6GiB}
+  # Cached findings have absolute paths. In another checkout, they match neither its nolint comments nor its patch.
+  export GOLANGCI_LINT_CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/sluice-lint$root
   # These packages have files that the tags exclude.
   mapfile -t untagged < <(git grep -lE "^//go:build .*!(${tags//,/|})" -- '*.go' | sed 's#^#./#; s#/[^/]*$##' | sort -u)
   lint_packages . --build-tags "$tags" ./... || status=1
